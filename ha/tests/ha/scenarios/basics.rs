@@ -414,7 +414,7 @@ fn a_failed_disk_confirms_nothing_and_ends_the_node() {
     )));
     assert_eq!(broker.told(1), ["Stopping"]);
     assert_eq!(
-        broker.doors,
+        broker.host_commands,
         [
             HostCommand::Open,
             HostCommand::Close,
@@ -431,11 +431,14 @@ fn stopping_waits_for_clients_to_leave_and_for_the_disk() {
     broker.send(1, message("q", "x"), Some(Anycast));
     broker.input(Input::Operator(Operation::Stop));
     broker.input(Input::Disconnected(ConnectionId(1)));
-    assert_eq!(broker.doors, [HostCommand::Open, HostCommand::Close]);
+    assert_eq!(
+        broker.host_commands,
+        [HostCommand::Open, HostCommand::Close]
+    );
     broker.hold_disk = false;
     broker.complete_disk();
     assert_eq!(
-        broker.doors,
+        broker.host_commands,
         [
             HostCommand::Open,
             HostCommand::Close,

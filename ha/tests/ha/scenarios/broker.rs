@@ -66,11 +66,11 @@ pub(crate) struct Broker {
     pub(crate) is_checked: bool,
     pub(crate) large: LargeFiles,
     pub(crate) events: Vec<(ConnectionId, Event)>,
-    pub(crate) doors: Vec<HostCommand>,
+    pub(crate) host_commands: Vec<HostCommand>,
     pub(crate) notices: Vec<Notice>,
     /// What it wants of other brokers, and what an operator is told of its pair.
     pub(crate) peers: Vec<PeerRequest>,
-    pub(crate) turnings: Vec<HaEvent>,
+    pub(crate) ha_events: Vec<HaEvent>,
     /// What it wants done about the lock of its store.
     pub(crate) store: Vec<StoreRequest>,
     pub(crate) tickets: u64,
@@ -81,7 +81,7 @@ pub(crate) const SESSION: SessionId = SessionId(1);
 impl Broker {
     pub(crate) fn start(settings: Settings) -> Self {
         let broker = Self::come_up(settings);
-        assert_eq!(broker.doors, [HostCommand::Open]);
+        assert_eq!(broker.host_commands, [HostCommand::Open]);
         broker
     }
 
@@ -113,10 +113,10 @@ impl Broker {
             is_checked: true,
             large: LargeFiles::default(),
             events: Vec::new(),
-            doors: Vec::new(),
+            host_commands: Vec::new(),
             notices: Vec::new(),
             peers: Vec::new(),
-            turnings: Vec::new(),
+            ha_events: Vec::new(),
             store: Vec::new(),
             tickets: 0,
         };
@@ -138,20 +138,20 @@ impl Broker {
     /// The process dies: what the disk has been told and not answered is lost.
     pub(crate) fn crash_and_restart(&mut self) {
         self.crash_and_come_up();
-        assert_eq!(self.doors, [HostCommand::Open]);
+        assert_eq!(self.host_commands, [HostCommand::Open]);
     }
 
     /// The same, whatever comes of it.
     pub(crate) fn crash_and_come_up(&mut self) {
         self.peers.clear();
-        self.turnings.clear();
+        self.ha_events.clear();
         self.store.clear();
         self.runs += 1;
         let Seed(first) = seed(&self.settings);
         self.node = Node::new(self.settings.clone(), Seed(first + (self.runs << 65) + 1));
         self.waiting.clear();
         self.events.clear();
-        self.doors.clear();
+        self.host_commands.clear();
         self.large.forget_waiting();
         self.sealed.clear();
         self.notices.clear();
@@ -177,10 +177,10 @@ impl Broker {
 
     pub(crate) fn carry_out(&mut self, mut effects: Effects) {
         self.events.append(&mut effects.events);
-        self.doors.append(&mut effects.doors);
+        self.host_commands.append(&mut effects.doors);
         self.notices.append(&mut effects.notices);
         self.peers.append(&mut effects.peers);
-        self.turnings.append(&mut effects.turnings);
+        self.ha_events.append(&mut effects.turnings);
         self.store.append(&mut effects.store);
         if self.is_checked {
             self.node.engine().state().check();

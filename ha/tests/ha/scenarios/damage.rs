@@ -93,7 +93,7 @@ fn heals(pair: &mut Pair, expected: impl IntoIterator<Item = usize>) {
     assert!(
         is_whole(pair),
         "{:#?}",
-        pair.brokers.each_ref().map(|it| &it.turnings)
+        pair.brokers.each_ref().map(|it| &it.ha_events)
     );
     let expected: Vec<usize> = expected.into_iter().collect();
     assert_eq!(
@@ -103,7 +103,7 @@ fn heals(pair: &mut Pair, expected: impl IntoIterator<Item = usize>) {
 }
 
 fn events(broker: &Broker) -> impl Iterator<Item = &Integrity> {
-    broker.turnings.iter().filter_map(|turning| match turning {
+    broker.ha_events.iter().filter_map(|turning| match turning {
         HaEvent::Integrity(event) => Some(event),
         _ => None,
     })
@@ -132,7 +132,7 @@ impl Broker {
     #[track_caller]
     pub(crate) fn refuses_to_start(&mut self, text: &str) {
         self.crash_and_come_up();
-        assert_eq!(self.doors, [HostCommand::Exit(false)]);
+        assert_eq!(self.host_commands, [HostCommand::Exit(false)]);
         let last = self.notices.last();
         assert!(
             matches!(last, Some(Notice::Damaged(why)) if why.contains(text)),
@@ -346,7 +346,7 @@ fn a_wiped_primary_asks_its_backup_and_keeps_the_node_id() {
         Copy::default().restore(&mut pair.brokers[PRIMARY]);
         pair.restart(PRIMARY);
         heals(&mut pair, 0..30);
-        assert_eq!(pair.brokers[PRIMARY].doors, [HostCommand::Ajar]);
+        assert_eq!(pair.brokers[PRIMARY].host_commands, [HostCommand::Ajar]);
         assert_eq!(
             pair.brokers[PRIMARY]
                 .node

@@ -79,8 +79,8 @@ fn whole(pair: &Pair) -> Option<usize> {
     if pair.digest(0) != pair.digest(1) {
         return None;
     }
-    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
-    let in_sync = |side: usize| pair.brokers[side].turnings.contains(&HaEvent::InSync);
+    let serves = |side: usize| pair.brokers[side].host_commands.last() == Some(&HostCommand::Open);
+    let in_sync = |side: usize| pair.brokers[side].ha_events.contains(&HaEvent::InSync);
     (0..2).find(|side| serves(*side) && !serves(1 - side) && in_sync(1 - side))
 }
 
@@ -115,7 +115,10 @@ fn walk(seed: u64) {
     pair.cut();
     pair.pass(5_000);
     for side in 0..2 {
-        assert_eq!(pair.brokers[side].doors.last(), Some(&HostCommand::Open));
+        assert_eq!(
+            pair.brokers[side].host_commands.last(),
+            Some(&HostCommand::Open)
+        );
         pair.brokers[side].connect(3, "a");
         for number in 0..below(60) {
             let queue = QUEUES[below(3) as usize];
@@ -192,7 +195,7 @@ impl Pair {
     pub(crate) fn cut(&mut self) {
         self.forget_link();
         let brokers = self.brokers.iter_mut();
-        brokers.for_each(|broker| broker.turnings.clear());
+        brokers.for_each(|broker| broker.ha_events.clear());
     }
 
     /// The link opens, and breaks again after so many messages, unless that is few.

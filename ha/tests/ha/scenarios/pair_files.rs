@@ -120,7 +120,7 @@ pub(crate) fn take_large(broker: &mut Broker) -> Vec<usize> {
 }
 
 fn is_in_sync(pair: &Pair) -> bool {
-    pair.brokers[1].turnings.contains(&HaEvent::InSync)
+    pair.brokers[1].ha_events.contains(&HaEvent::InSync)
 }
 
 /// The active one dies; the other one serves, and a client is connected to it.
@@ -129,7 +129,7 @@ fn take_over(pair: &mut Pair) {
     pair.pass(500);
     pair.kill(0);
     assert_eq!(
-        pair.brokers[1].doors,
+        pair.brokers[1].host_commands,
         [HostCommand::Ajar, HostCommand::Open]
     );
     pair.brokers[1].connect(2, "a");
@@ -380,7 +380,7 @@ fn whenever_the_active_one_dies_everything_acknowledged_is_delivered_with_its_co
         pair.kill(0);
         pair.pass(100);
         assert_eq!(
-            pair.brokers[1].doors,
+            pair.brokers[1].host_commands,
             [HostCommand::Ajar, HostCommand::Open],
             "{seed}"
         );
@@ -432,7 +432,7 @@ fn the_scrub_repairs_a_page_and_a_body_on_either_broker() {
         assert!(
             (&broker.pages, &broker.large.files) == (&intact.0, &intact.1),
             "{:?}",
-            broker.turnings
+            broker.ha_events
         );
     }
 }
@@ -464,7 +464,7 @@ fn a_damaged_page_waits_for_the_absent_peer_until_that_returns_or_an_operator_gi
         let mut got = drain_paged(&mut pair);
         let waits =
             |it: &HaEvent| matches!(it, HaEvent::Integrity(Integrity::FileAwaitsPeer { .. }));
-        assert!(pair.brokers[0].turnings.iter().any(waits));
+        assert!(pair.brokers[0].ha_events.iter().any(waits));
         nothing_is_lost(&pair.brokers[0]);
         match returns {
             true => pair.restart(1),

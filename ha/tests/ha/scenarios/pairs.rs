@@ -85,7 +85,7 @@ impl Pair {
                     .for_each(|request| self.carry(side, request));
             }
             for side in 0..2 {
-                if self.brokers[side].doors.last() == Some(&HostCommand::Again) {
+                if self.brokers[side].host_commands.last() == Some(&HostCommand::Again) {
                     self.end_link(side);
                     self.brokers[side].crash_and_come_up();
                 }
@@ -138,7 +138,10 @@ impl Pair {
         self.up[side] = true;
         self.brokers[side].crash_and_come_up();
         self.brokers[side].input(Input::Operator(Operation::Force));
-        assert_eq!(self.brokers[side].doors.last(), Some(&HostCommand::Open));
+        assert_eq!(
+            self.brokers[side].host_commands.last(),
+            Some(&HostCommand::Open)
+        );
     }
 
     pub(crate) fn kill(&mut self, side: usize) {
@@ -196,11 +199,11 @@ impl Pair {
 fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_one_is_killed() {
     let mut pair = Pair::start();
     assert_eq!(
-        pair.brokers[0].doors,
+        pair.brokers[0].host_commands,
         [HostCommand::Ajar, HostCommand::Open]
     );
-    assert_eq!(pair.brokers[1].doors, [HostCommand::Ajar]);
-    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
+    assert_eq!(pair.brokers[1].host_commands, [HostCommand::Ajar]);
+    assert!(pair.brokers[1].ha_events.contains(&HaEvent::InSync));
     let active = &mut pair.brokers[0];
     active.connect(1, "a");
     let ticket = active.send(1, message("q", "x"), Some(Anycast));
@@ -212,14 +215,17 @@ fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_
     pair.pass(500);
     pair.kill(0);
     let standby = &mut pair.brokers[1];
-    assert_eq!(standby.doors, [HostCommand::Ajar, HostCommand::Open]);
+    assert_eq!(
+        standby.host_commands,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
     standby.connect(2, "a");
     standby.consume(2, 1, "q", None);
     assert!(standby.told(2).contains(&"1 x #1".to_owned()));
     standby.settle(2, 1, 1, Outcome::Accepted);
     pair.restart(0);
-    assert_eq!(pair.brokers[0].doors, [HostCommand::Ajar]);
-    assert!(pair.brokers[0].turnings.contains(&HaEvent::InSync));
+    assert_eq!(pair.brokers[0].host_commands, [HostCommand::Ajar]);
+    assert!(pair.brokers[0].ha_events.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -253,7 +259,7 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
     pair.brokers[0].input(Input::Operator(Operation::Stop));
     pair.exchange();
     assert_eq!(
-        pair.brokers[1].doors,
+        pair.brokers[1].host_commands,
         [HostCommand::Ajar, HostCommand::Open]
     );
     let stopping = pair.brokers[0].told(1);
@@ -264,11 +270,14 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
         "{stopping:?}"
     );
     pair.brokers[0].lose(1);
-    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Exit(true)));
+    assert_eq!(
+        pair.brokers[0].host_commands.last(),
+        Some(&HostCommand::Exit(true))
+    );
     pair.kill(0);
     assert_eq!(pair.brokers[1].queue_len("q"), Some(1));
     pair.restart(0);
-    assert_eq!(pair.brokers[0].doors, [HostCommand::Ajar]);
+    assert_eq!(pair.brokers[0].host_commands, [HostCommand::Ajar]);
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -290,7 +299,7 @@ fn a_replica_that_joins_late_catches_up_without_delaying_producers() {
     );
     pair.brokers[1].is_checked = false;
     pair.restart(1);
-    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
+    assert!(pair.brokers[1].ha_events.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -312,7 +321,7 @@ fn a_transaction_longer_than_some_segments_reaches_a_replica_that_comes_late() {
     }
     active.transaction(1, 5, TransactionCommand::Commit(Some(Ticket(999))));
     pair.restart(1);
-    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
+    assert!(pair.brokers[1].ha_events.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -350,11 +359,11 @@ fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
     let ended = pair.brokers[1].peers.contains(&PeerRequest::HangUp(link));
     assert!(ended, "{:?}", pair.brokers[1].peers);
     let Some(HaEvent::Integrity(Integrity::StreamRejected { peer, cause })) = pair.brokers[1]
-        .turnings
+        .ha_events
         .iter()
         .rfind(|it| matches!(it, HaEvent::Integrity(_)))
     else {
-        panic!("the cause is not reported: {:?}", pair.brokers[1].turnings);
+        panic!("the cause is not reported: {:?}", pair.brokers[1].ha_events);
     };
     assert_eq!(&**peer, "somewhere:61616");
     assert!(cause.contains("byte 0"), "{cause}");
@@ -376,10 +385,10 @@ fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
     });
     pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(late)));
     pair.exchange();
-    pair.brokers[1].turnings.clear();
+    pair.brokers[1].ha_events.clear();
     pair.connect();
     pair.pass(2_500);
-    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
+    assert!(pair.brokers[1].ha_events.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -391,16 +400,19 @@ fn s8_an_operator_makes_the_survivor_serve_and_what_the_other_one_has_is_set_asi
     pair.up[0] = false;
     pair.is_linked = false;
     pair.pass(3_000);
-    assert_eq!(pair.brokers[1].doors, [HostCommand::Ajar]);
-    assert!(pair.brokers[1].turnings.contains(&HaEvent::MayNotTakeOver));
+    assert_eq!(pair.brokers[1].host_commands, [HostCommand::Ajar]);
+    assert!(pair.brokers[1].ha_events.contains(&HaEvent::MayNotTakeOver));
     pair.brokers[1].input(Input::Operator(Operation::Force));
     assert_eq!(
-        pair.brokers[1].doors,
+        pair.brokers[1].host_commands,
         [HostCommand::Ajar, HostCommand::Open]
     );
     pair.restart(0);
     pair.pass(500);
-    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Ajar));
+    assert_eq!(
+        pair.brokers[0].host_commands.last(),
+        Some(&HostCommand::Ajar)
+    );
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -439,8 +451,14 @@ fn a_forced_broker_that_steps_down_takes_the_journal_of_its_peer() {
         }
         pair.pass(1_000);
     }
-    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Open));
-    assert_eq!(pair.brokers[1].doors.last(), Some(&HostCommand::Ajar));
+    assert_eq!(
+        pair.brokers[0].host_commands.last(),
+        Some(&HostCommand::Open)
+    );
+    assert_eq!(
+        pair.brokers[1].host_commands.last(),
+        Some(&HostCommand::Ajar)
+    );
     assert_eq!(pair.brokers[1].queue_len("kept"), Some(1));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
@@ -472,18 +490,19 @@ fn safe_standby_the_replica_serves_when_the_lease_of_the_active_one_is_over_and_
     let mut stopped_first = false;
     for _ in 0..50 {
         pair.pass(100);
-        let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
+        let serves =
+            |side: usize| pair.brokers[side].host_commands.last() == Some(&HostCommand::Open);
         assert!(!serves(0) || !serves(1), "two serve");
         stopped_first |= !serves(0) && !serves(1);
     }
     assert!(stopped_first);
     assert_eq!(
-        pair.brokers[1].doors,
+        pair.brokers[1].host_commands,
         [HostCommand::Ajar, HostCommand::Open]
     );
     pair.connect();
     pair.pass(1_000);
-    assert!(pair.brokers[0].turnings.contains(&HaEvent::InSync));
+    assert!(pair.brokers[0].ha_events.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -492,7 +511,10 @@ fn available_both_serve_and_the_merge_keeps_the_sends_and_acknowledgements_of_bo
     let mut pair = apart(IsolationPolicy::Available);
     pair.pass(4_000);
     for side in 0..2 {
-        assert_eq!(pair.brokers[side].doors.last(), Some(&HostCommand::Open));
+        assert_eq!(
+            pair.brokers[side].host_commands.last(),
+            Some(&HostCommand::Open)
+        );
         let broker = &mut pair.brokers[side];
         broker.connect(5, "a");
         let body = format!("from {side}");
@@ -517,7 +539,7 @@ fn available_both_serve_and_the_merge_keeps_the_sends_and_acknowledgements_of_bo
         }
         pair.pass(200);
     }
-    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
+    let serves = |side: usize| pair.brokers[side].host_commands.last() == Some(&HostCommand::Open);
     assert!(serves(0) != serves(1), "one of them serves");
     assert_eq!(pair.digest(0), pair.digest(1));
     let left = |queue| pair.brokers[0].queue_len(queue);

@@ -119,7 +119,7 @@ impl Pair {
                 }
             }
         }
-        match self.brokers[side].doors.last() {
+        match self.brokers[side].host_commands.last() {
             Some(HostCommand::Exit(_)) => self.kill(side),
             Some(HostCommand::Again) => {
                 self.kill(side);
@@ -229,7 +229,7 @@ fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one
             expected += acknowledged + early;
             let late = pair.lose_lock(side);
             assert_eq!(
-                pair.brokers[side].doors.last(),
+                pair.brokers[side].host_commands.last(),
                 Some(&HostCommand::Exit(false))
             );
             pair.start(side);
@@ -248,7 +248,7 @@ fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one
 fn the_waiting_broker_takes_over_from_a_dead_one_and_has_its_messages() {
     let mut pair = Pair::serving(false);
     assert_eq!(pair.serves(), [true, false]);
-    assert_eq!(pair.brokers[BACKUP].doors, [HostCommand::Ajar]);
+    assert_eq!(pair.brokers[BACKUP].host_commands, [HostCommand::Ajar]);
     assert!(pair.brokers[BACKUP].node.served_elsewhere().is_some());
     pair.brokers[PRIMARY].connect(1, "client");
     pair.brokers[PRIMARY].send(1, message("work", "one"), Some(Anycast));
@@ -258,7 +258,7 @@ fn the_waiting_broker_takes_over_from_a_dead_one_and_has_its_messages() {
     assert!(pair.brokers[BACKUP].node.served_elsewhere().is_none());
     assert!(
         pair.brokers[BACKUP]
-            .turnings
+            .ha_events
             .contains(&HaEvent::BackupServes)
     );
     assert_eq!(pair.brokers[BACKUP].queue_len("work"), Some(1));
@@ -307,7 +307,7 @@ fn after_an_orderly_stop_the_store_is_left_to_the_primary_unless_failover_on_shu
     assert_eq!((pair.serves(), pair.holder), ([false; 2], None));
     assert!(
         pair.brokers[BACKUP]
-            .turnings
+            .ha_events
             .contains(&HaEvent::LeftToPrimary)
     );
     pair.start(PRIMARY);
@@ -344,7 +344,7 @@ fn a_broker_that_loses_the_lock_acknowledges_nothing_more() {
     let lost = StoreEvent::Lost("gone".to_owned());
     pair.brokers[PRIMARY].input(Input::Store(lost));
     assert_eq!(
-        pair.brokers[PRIMARY].doors.last(),
+        pair.brokers[PRIMARY].host_commands.last(),
         Some(&HostCommand::Exit(false))
     );
     assert!(!pair.brokers[PRIMARY].node.activation().serves());

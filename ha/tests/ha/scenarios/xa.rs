@@ -242,7 +242,10 @@ fn is_lost_inside_a_branch(lose: impl Fn(&mut Broker)) {
     assert_eq!(on(broker, "in"), ["1 work #1 again 1"]);
     let late = broker.send_in(2, message("out", "late"), Some(Anycast), IN);
     let told = broker.told(2).join(", ");
-    assert!(told.contains("refused the branch is in"), "{late}: {told}");
+    assert!(
+        told.contains("refused the state of the XA transaction branch"),
+        "{late}: {told}"
+    );
     let failed = false;
     let xid = xid("x");
     let end = XaCommand::End { xid, failed };

@@ -76,7 +76,7 @@ fn an_acceptor_is_stopped_and_started_by_an_operator() {
         lock: None,
     }];
     let mut broker = Broker::managed(settings);
-    broker.doors.clear();
+    broker.host_commands.clear();
     assert_eq!(broker.result("acceptor.mqtt", "stop", ""), "null");
     assert_eq!(broker.attribute("acceptor.mqtt", "Started"), "[false]");
     assert_eq!(broker.result("acceptor.mqtt", "stop", ""), "null");
@@ -86,7 +86,7 @@ fn an_acceptor_is_stopped_and_started_by_an_operator() {
         HostCommand::Stop("mqtt".into()),
         HostCommand::Start("mqtt".into()),
     );
-    assert_eq!(broker.doors, [stop, start]);
+    assert_eq!(broker.host_commands, [stop, start]);
 }
 
 #[test]
