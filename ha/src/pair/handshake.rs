@@ -9,7 +9,7 @@ use crate::identity::{BrokerId, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 
 /// The reason for refusing a broker of another pair.
-pub(super) const OTHER_NODE_ID: &str = "it has another node id; check the connectors and group-name, or empty its data directory to add it to this pair";
+pub(super) const OTHER_NODE_ID: &str = "it has another node id, so its data belongs to another pair; check the connectors and group-name";
 
 impl Pair {
     /// The peer has introduced itself, or has changed its role.
@@ -83,7 +83,7 @@ impl Pair {
     fn validate_peer(&self, hello: &Hello, view: &View<'_>) -> Result<(), &'static str> {
         if hello.broker == view.state.broker_id {
             return Err(
-                "it has this broker's id, so one data directory is a copy of the other; empty the copy",
+                "it has this broker's id, so one data directory is a copy of the other; set the copy aside",
             );
         }
         if hello.group != self.settings.group {
