@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 #[derive(Debug, Default)]
 pub struct References {
     counts: FxHashMap<LargeId, u64>,
-    let_go: Vec<LargeId>,
+    released: Vec<LargeId>,
 }
 
 impl References {
@@ -26,11 +26,11 @@ impl References {
     /// # Panics
     /// If the body has none.
     pub fn release(&mut self, body: LargeId) {
-        let count = self.counts.get_mut(&body).expect("somebody needed it");
+        let count = self.counts.get_mut(&body).expect("the body is referenced");
         *count -= 1;
         if *count == 0 {
             self.counts.remove(&body);
-            self.let_go.push(body);
+            self.released.push(body);
         }
     }
 
@@ -50,7 +50,7 @@ impl References {
 
     /// Marks a new body for deletion unless it gains a reference in this turn.
     pub(crate) fn offered(&mut self, body: LargeId) {
-        self.let_go.push(body);
+        self.released.push(body);
     }
 
     /// The number of references to a body.
@@ -64,7 +64,7 @@ impl References {
     }
 
     /// Takes the bodies released since the last call. Some may have been referenced again.
-    pub(crate) fn take_let_go(&mut self) -> Vec<LargeId> {
-        std::mem::take(&mut self.let_go)
+    pub(crate) fn take_released(&mut self) -> Vec<LargeId> {
+        std::mem::take(&mut self.released)
     }
 }

@@ -118,6 +118,18 @@ mod engine_methods {
     }
 }
 
+mod consumer_methods {
+    use crate::queue::consumer::Consumer;
+
+    impl Consumer {
+        /// The former name of [`Consumer::can_receive`].
+        #[deprecated(note = "use can_receive")]
+        pub fn is_hungry(&self) -> bool {
+            self.can_receive()
+        }
+    }
+}
+
 pub(crate) mod address {
     #[deprecated(note = "use hind_model::address")]
     pub use hind_model::address::{name, routing_type, settings};

@@ -9,7 +9,7 @@ use hind_model::address::name::{WildcardSyntax, split_fqqn};
 use hind_model::id::MessageId;
 use hind_model::message::Message;
 
-use crate::address::ledger::Ledger;
+use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
 use crate::storage::record::MessageRecord;
 
@@ -75,7 +75,7 @@ impl Retained {
         if message.expiration != 0 {
             self.expiring.insert((message.expiration, message.id));
         }
-        self.memory.add(crate::address::ledger::weight(message));
+        self.memory.add(weight(message));
         Put::Added(before)
     }
 
@@ -88,8 +88,7 @@ impl Retained {
     fn unlist(&mut self, id: MessageId) -> Option<Arc<Message>> {
         let message = self.by_id.remove(&id)?;
         self.expiring.remove(&(message.expiration, id));
-        self.memory
-            .subtract(crate::address::ledger::weight(&message));
+        self.memory.subtract(weight(&message));
         Some(message)
     }
 
@@ -130,7 +129,7 @@ impl Retained {
         for (id, message) in &self.by_id {
             let named = self.by_address.get(split_fqqn(&message.address).0);
             assert_eq!(named, Some(id), "retained: {}", message.address);
-            memory.add(crate::address::ledger::weight(message));
+            memory.add(weight(message));
         }
         let expiring = self
             .by_id

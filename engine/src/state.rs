@@ -357,7 +357,7 @@ impl State {
         if !self.counting
             && let Some(queue) = self.queues.get_mut(queue)
         {
-            queue.line_up(message);
+            queue.ready_in_replay(message);
         }
     }
 
@@ -642,14 +642,14 @@ impl State {
                 .next()
                 .map_or(MessageId(u64::MAX), |(_, page)| page.first);
             let by_age = paged == MessageId(u64::MAX) && !queue.options.last_value;
-            for message in queue.not_in_line(!by_age) {
+            for message in queue.take_unreleased(!by_age) {
                 if message > paged {
                     queue.cursor.after.insert(message);
                 } else {
                     queue.release(message, wall);
                 }
             }
-            queue.remember_ring();
+            queue.record_ring_len();
         }
     }
 }

@@ -37,7 +37,7 @@ pub struct Diverts {
     by_name: BTreeMap<Arc<str>, Arc<Divert>>,
     by_address: AddressTree<Vec<Arc<Divert>>>,
     /// The diverts that the message being routed has passed through. `copies` counts its copies.
-    pub(crate) way: Vec<Arc<str>>,
+    pub(crate) path: Vec<Arc<str>>,
     pub(crate) copies: usize,
     /// The addresses to whose queues that message has been routed.
     pub(crate) passed: Vec<AddressId>,
@@ -50,7 +50,7 @@ impl Diverts {
         Self {
             by_name: BTreeMap::new(),
             by_address: AddressTree::new(syntax),
-            way: Vec::new(),
+            path: Vec::new(),
             copies: 0,
             passed: Vec::new(),
             next: 0,
@@ -67,6 +67,11 @@ impl Diverts {
         self.by_name.values().map(Arc::as_ref)
     }
 
+    /// The divert with this name.
+    pub fn named(&self, name: &str) -> Option<&Divert> {
+        self.by_name.get(name).map(Arc::as_ref)
+    }
+
     /// The diverts that apply to this address.
     pub(crate) fn of(&self, address: &str) -> Vec<Arc<Divert>> {
         let mut found = Vec::new();
@@ -76,7 +81,7 @@ impl Diverts {
     }
 
     /// Keeps one of the diverts that share a routing name, round robin.
-    pub(crate) fn take_turns(&mut self, diverts: &mut Vec<Arc<Divert>>) {
+    pub(crate) fn round_robin(&mut self, diverts: &mut Vec<Arc<Divert>>) {
         let name = |divert: &Arc<Divert>| divert.deployment.routing_name.clone();
         let mut shared: Vec<Arc<str>> = diverts.iter().filter_map(name).collect();
         shared.sort_unstable();
@@ -107,11 +112,6 @@ impl Diverts {
             }
         }
         self.by_name.insert(name, divert);
-    }
-
-    /// The divert with this name.
-    pub fn named(&self, name: &str) -> Option<&Divert> {
-        self.by_name.get(name).map(Arc::as_ref)
     }
 
     pub(crate) fn remove(&mut self, name: &str) -> bool {

@@ -225,15 +225,15 @@ impl Page {
     }
 
     /// The number of pending messages of each queue that has any.
-    pub(super) fn lefts(&self) -> Vec<(QueueId, u64)> {
+    pub(super) fn pending_counts(&self) -> Vec<(QueueId, u64)> {
         let left = |(queue, share): &(QueueId, Share)| (*queue, u64::from(share.pending.len()));
-        let lefts = self.shares.iter().map(left);
-        lefts.filter(|(_, left)| *left > 0).collect()
+        let pending_counts = self.shares.iter().map(left);
+        pending_counts.filter(|(_, left)| *left > 0).collect()
     }
 
     /// Marks the page as sealed. Returns the bytes of unwritten messages that this discards, which exist only after a
     /// restart.
-    pub(super) fn stand(&mut self, record: &PageRecord) -> u64 {
+    pub(super) fn mark_sealed(&mut self, record: &PageRecord) -> u64 {
         if self.stage == Stage::Sealed {
             return 0;
         }
@@ -270,7 +270,7 @@ impl Page {
     }
 
     /// Removes and returns a message's large body, if the message is no longer pending for any queue.
-    pub(super) fn let_large_go(&mut self, index: u32) -> Option<LargeId> {
+    pub(super) fn take_unneeded_body(&mut self, index: u32) -> Option<LargeId> {
         let mut shares = self.shares.iter();
         match shares.any(|(_, share)| share.pending.contains(index)) {
             true => None,

@@ -177,13 +177,13 @@ impl Pages {
     pub(crate) fn apply_page(&mut self, record: &PageRecord, live: &mut Liveness) {
         live.dead(Key::OpenPage(record.id));
         let page = self.page(record.id, record.address);
-        let (before, bytes) = (page.lefts(), page.bytes);
+        let (before, bytes) = (page.pending_counts(), page.bytes);
         let bodies: Vec<LargeId> = page.large().collect();
         let unwritten = match page.stage {
-            Stage::Sealing | Stage::Sealed => page.stand(record),
+            Stage::Sealing | Stage::Sealed => page.mark_sealed(record),
             Stage::Open | Stage::Closed => page.restore(record),
         };
-        let (now, bytes_now) = (page.lefts(), page.bytes);
+        let (now, bytes_now) = (page.pending_counts(), page.bytes);
         let bodies_now: Vec<LargeId> = page.large().collect();
         bodies_now
             .into_iter()
@@ -215,7 +215,7 @@ impl Pages {
         let share = page.share_mut(queue);
         let was_there = share.pending.remove(place.index);
         share.marks.remove(&place.index);
-        if let Some(body) = page.let_large_go(place.index) {
+        if let Some(body) = page.take_unneeded_body(place.index) {
             self.large.release(body);
         }
         if let Some(of) = self.by_address.get_mut(&address) {
@@ -249,7 +249,7 @@ impl Pages {
         let with_body: Vec<u32> = page.large.keys().copied().collect();
         for body in with_body
             .into_iter()
-            .filter_map(|index| page.let_large_go(index))
+            .filter_map(|index| page.take_unneeded_body(index))
         {
             self.large.release(body);
         }
@@ -342,7 +342,7 @@ impl Pages {
             of.pages.remove(&id);
             of.bytes -= page.bytes;
             if of.pages.is_empty() {
-                assert_eq!(of.left, 0, "nothing is left of no page");
+                assert_eq!(of.left, 0, "pending messages without a page");
                 self.by_address.remove(&page.address);
             }
         }
@@ -363,7 +363,7 @@ impl Pages {
             assert_eq!(sum, page.unwritten_bytes, "page {id}: bytes in memory");
             unwritten += sum;
             let of = left.entry(page.address).or_default();
-            for (queue, count) in page.lefts() {
+            for (queue, count) in page.pending_counts() {
                 *of.entry(queue).or_default() += count;
             }
         }

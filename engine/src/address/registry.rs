@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::AddressSettings;
+use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
 use rustc_hash::FxHashMap;
 
 use super::ledger::Ledger;
 use super::paging::Paging;
-use crate::address::wildcard::AddressTree;
+use super::wildcard::AddressTree;
 use crate::notice::RateLimitedCondition;
 use crate::recent_map::RecentMap;
 use crate::storage::record::AddressRecord;
@@ -72,7 +72,7 @@ impl Address {
     /// Large bodies count unless the address pages: paging would not free anything, because they are on disk already.
     pub fn size(&self) -> u64 {
         match self.settings.address_full_policy {
-            hind_model::address::settings::AddressFullPolicy::Page => self.memory.bytes,
+            AddressFullPolicy::Page => self.memory.bytes,
             _ => self.memory.bytes + self.large_bytes,
         }
     }

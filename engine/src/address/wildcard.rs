@@ -3,12 +3,12 @@
 
 mod search;
 
-pub use search::Cursor;
+use std::collections::BTreeMap;
 
 use hind_model::address::name::{WildcardSyntax, Word};
-
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
+
+pub use search::Cursor;
 
 /// Addresses, concrete and wildcard ones, with a value each, found by the words they share with a name.
 ///

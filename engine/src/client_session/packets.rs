@@ -67,7 +67,7 @@ impl Packets {
 
     /// Starts a connection whose Receive Maximum is `window`.
     pub fn resume(&mut self, window: u16) {
-        debug_assert_eq!(self.open, 0, "the connection before has been left");
+        debug_assert_eq!(self.open, 0, "the previous connection was suspended");
         self.window = window;
     }
 
@@ -91,7 +91,7 @@ impl Packets {
 
     /// Assigns a free packet id to an outbound message. Panics unless [`Self::has_room`].
     pub fn assign(&mut self, flight: Flight) -> PacketId {
-        assert!(self.has_room(), "asked before");
+        assert!(self.has_room(), "no packet id is available");
         loop {
             self.last = self.last.checked_add(1).unwrap_or(1);
             let packet = PacketId(self.last);
@@ -201,7 +201,10 @@ impl Packets {
     /// If one does not hold.
     pub fn check(&self) {
         let both = |packet: &PacketId| self.received.contains_key(packet);
-        assert!(!self.sent.keys().any(both), "a packet id stands for two");
+        assert!(
+            !self.sent.keys().any(both),
+            "a packet id is both sent and received"
+        );
         let sent = self.sent.values().filter(|sent| sent.now).count();
         let received = self.received.values().filter(|received| received.now);
         assert_eq!(self.open as usize, sent + received.count(), "open packets");

@@ -504,7 +504,10 @@ impl ClientSessions {
                 .get(session)
                 .and_then(|of| of.packets.flight(*packet));
             let is_theirs = |flight: Flight| flight.queue == *queue && flight.message == *message;
-            assert!(of.is_some_and(is_theirs), "a message waits for nobody");
+            assert!(
+                of.is_some_and(is_theirs),
+                "a message awaits redelivery without a packet id"
+            );
         }
         let sessions = self.by_id.values().map(|session| session.weight);
         let subscriptions = self.subscriptions.values().map(weight::of_subscription);

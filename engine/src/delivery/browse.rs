@@ -11,17 +11,17 @@ use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::paging::Depager;
 use crate::paging::depage::next_place;
-use crate::queue::browse::Came;
+use crate::queue::browse::BrowseEnd;
 use crate::turn::Turn;
 
 /// The most messages that all browsers together examine in one turn.
-const LOOKS: usize = 16_384;
+const SCAN_BUDGET: usize = 16_384;
 
 /// The browsers that have more messages to examine.
 #[derive(Debug, Default)]
 pub(crate) struct Browsing {
     /// Browsers that can run, in order of arrival.
-    pub(super) line: VecDeque<(QueueId, ConsumerKey)>,
+    pub(super) runnable: VecDeque<(QueueId, ConsumerKey)>,
     /// Browsers that wait until fewer page reads are in progress.
     pub(super) held: VecDeque<(QueueId, ConsumerKey)>,
     /// The number of browsers with a page read in progress.
@@ -31,7 +31,7 @@ pub(crate) struct Browsing {
 impl Browsing {
     /// Whether a browser can run now.
     pub fn is_busy(&self) -> bool {
-        !self.line.is_empty()
+        !self.runnable.is_empty()
     }
 }
 
@@ -47,7 +47,7 @@ impl Consumers {
         let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) else {
             return false;
         };
-        browser.active = true;
+        browser.activate();
         self.schedule_browser(cx, key, id);
         true
     }
@@ -58,29 +58,28 @@ impl Consumers {
         let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) else {
             return;
         };
-        if browser.active && browser.credit.is_left() && !browser.busy {
-            browser.busy = true;
-            self.browsing.line.push_back((id, key));
+        if browser.schedule() {
+            self.browsing.runnable.push_back((id, key));
         }
     }
 
     /// Runs the queued browsers, within the turn's budget.
     pub(crate) fn browse(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
-        let mut looks = LOOKS;
-        while looks > 0
-            && let Some((id, key)) = self.browsing.line.pop_front()
+        let mut budget = SCAN_BUDGET;
+        while budget > 0
+            && let Some((id, key)) = self.browsing.runnable.pop_front()
         {
             let Some(queue) = cx.state.queues.get_mut(id) else {
                 continue;
             };
-            let came = queue.browse(key, turn.now.wall, turn.events, &mut looks);
+            let end = queue.browse(key, turn.now.wall, turn.events, &mut budget);
             if let Some(browser) = queue.browsers.get_mut(&key) {
-                browser.busy = false;
+                browser.end_run();
             }
-            match came {
-                Came::Sated => {}
-                Came::SoFar => self.schedule_browser(cx, key, id),
-                Came::ToTheEnd => self.browse_pages(cx, depager, key, id, turn),
+            match end {
+                BrowseEnd::NoCredit => {}
+                BrowseEnd::BudgetSpent => self.schedule_browser(cx, key, id),
+                BrowseEnd::EndOfQueue => self.browse_pages(cx, depager, key, id, turn),
             }
         }
     }
@@ -99,7 +98,7 @@ impl Consumers {
         let Some((queue, browser)) = browser.filter(|(_, browser)| browser.credit.is_left()) else {
             return;
         };
-        let from = browser.page.max(queue.cursor.next);
+        let from = browser.position().max(queue.cursor.next);
         match next_place(cx, id, from) {
             Some(place) => self.browse_page(cx, depager, key, id, place, turn),
             None => {

@@ -21,7 +21,7 @@ use crate::turn::Turn;
 /// Bytes read at once: as many as the browser has credit for, within these bounds.
 const CHUNK: std::ops::RangeInclusive<u64> = 64 * 1024..=1024 * 1024;
 /// The most browsers that read from the disk at the same time.
-const READING: usize = 2;
+const READS_MAX: usize = 2;
 
 impl Consumers {
     /// Browses a page from `place` on: from memory if that part is not in the file yet.
@@ -42,20 +42,17 @@ impl Consumers {
         let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) else {
             return;
         };
-        browser.busy = true;
-        browser.page = place;
-        if self.browsing.reading >= READING {
+        let at_least = browser.begin_read(place);
+        if self.browsing.reading >= READS_MAX {
             self.browsing.held.push_back((id, key));
             return;
         }
         self.browsing.reading += 1;
         let credit = u64::try_from(browser.credit.bytes).unwrap_or(0);
         let length = credit.clamp(*CHUNK.start(), *CHUNK.end());
-        let length = length.max(browser.at_least);
-        depager
-            .request_read(cx, place, length, turn)
-            .browsers
-            .push((id, key));
+        let length = length.max(at_least);
+        let read = depager.request_read(cx, place, length, turn);
+        read.browsers.push((id, key));
     }
 
     fn browse_unwritten(
@@ -85,7 +82,7 @@ impl Consumers {
                 break;
             }
             if is_browsed(cx, key, id, (from.page, index), &message, turn.now.wall) {
-                show_browser(cx, key, id, message, turn);
+                deliver_to_browser(cx, key, id, message, turn);
             }
         }
         self.browse_from(cx, key, id, to, 0);
@@ -101,7 +98,7 @@ impl Consumers {
         turn: &mut Turn<'_>,
     ) {
         let queue = cx.state.queues.get(id);
-        let Some(from) = queue.and_then(|queue| Some(queue.browsers.get(&key)?.page)) else {
+        let Some(from) = queue.and_then(|queue| Some(queue.browsers.get(&key)?.position())) else {
             return;
         };
         let Some(page) = cx.state.pages.get(page_id) else {
@@ -132,7 +129,7 @@ impl Consumers {
             let is_browsed =
                 message.is_some_and(|it| is_browsed(cx, key, id, place, it, turn.now.wall));
             if let Some(record) = is_browsed.then(|| entry.decode(&mut addresses)).flatten() {
-                show_browser(cx, key, id, record.message, turn);
+                deliver_to_browser(cx, key, id, record.message, turn);
             }
         }
         let resume = entries.resume();
@@ -167,10 +164,10 @@ impl Consumers {
     /// Accounts for `read` completed browser reads, and lets waiting browsers run.
     pub(crate) fn finish_browser_reads(&mut self, read: usize) {
         self.browsing.reading -= read;
-        let free = READING.saturating_sub(self.browsing.reading);
+        let free = READS_MAX.saturating_sub(self.browsing.reading);
         let held = self.browsing.held.len().min(free);
         let next = self.browsing.held.drain(..held);
-        self.browsing.line.extend(next);
+        self.browsing.runnable.extend(next);
     }
 
     /// How many browsers wait for a page read.
@@ -189,9 +186,7 @@ impl Consumers {
     ) {
         let queue = cx.state.queues.get_mut(id);
         if let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) {
-            browser.page = to;
-            browser.at_least = at_least;
-            browser.busy = false;
+            browser.end_read(to, at_least);
             self.schedule_browser(cx, key, id);
         }
     }
@@ -229,13 +224,13 @@ fn is_browsed(
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return false;
     };
-    let entry = queue.entries.get(&message.id);
+    let entry = queue.entry(message.id);
     let is_free = entry.is_none_or(|it| matches!(it.place, Place::Ready | Place::Ahead));
     let browser = queue.browsers.get_mut(&key);
-    browser.is_some_and(|it| it.looks_for(message, origin, key.0, wall)) && is_due && is_free
+    browser.is_some_and(|it| it.examine(message, origin, key.0, wall)) && is_due && is_free
 }
 
-fn show_browser(
+fn deliver_to_browser(
     cx: &mut Context,
     key: ConsumerKey,
     id: QueueId,
@@ -245,5 +240,5 @@ fn show_browser(
     let queue = cx.state.queues.get_mut(id);
     let browser = queue.and_then(|queue| queue.browsers.get_mut(&key));
     turn.events
-        .extend(browser.map(|browser| browser.show(key, message)));
+        .extend(browser.map(|browser| browser.deliver(key, message)));
 }

@@ -39,12 +39,12 @@ impl Consumers {
         if let Err(refusal) = admit_subscription(&router.cx, from, open) {
             return router.cx.answer(from, Some(ticket), Err(refusal), turn);
         }
-        let keeping = store_subscription(&mut router.cx, from, open, turn);
-        let subscription = keeping.as_ref().map(|keeping| keeping.id);
+        let stored = store_subscription(&mut router.cx, from, open, turn);
+        let subscription = stored.as_ref().map(|stored| stored.id);
         let end = self.try_open_consumer(router, from, id, open, turn);
         let opened = end.as_ref().ok().copied();
-        if let Some(keeping) = keeping {
-            confirm_subscription(&mut router.cx, from, keeping, opened, turn);
+        if let Some(stored) = stored {
+            confirm_subscription(&mut router.cx, from, stored, opened, turn);
         }
         if let Some(queue) = opened {
             self.configure_consumer(&mut router.cx, (from, id), queue, open, subscription);
@@ -55,10 +55,8 @@ impl Consumers {
             if router.cx.gate.is_open(position) {
                 self.activate_consumer(&mut router.cx, (from, id), queue, turn);
             } else {
-                router
-                    .cx
-                    .gate
-                    .hold(position, Held::Consumer((from, id), queue));
+                let held = Held::Consumer((from, id), queue);
+                router.cx.gate.hold(position, held);
             }
         }
     }
@@ -81,7 +79,7 @@ impl Consumers {
             return;
         };
         consumer.active = true;
-        of.changed(key);
+        of.consumer_changed(key);
         cx.mark_dirty(queue);
         deliver_reserved(cx, key, queue, turn);
     }
@@ -103,10 +101,10 @@ impl Consumers {
                 Err(Refusal::Unknown("client session"))
             }
             Some(queue) => {
-                let keeping = store_subscription(cx, from, open, turn);
-                let subscription = keeping.as_ref().map(|keeping| keeping.id);
-                if let Some(keeping) = keeping {
-                    confirm_subscription(cx, from, keeping, Some(queue), turn);
+                let stored = store_subscription(cx, from, open, turn);
+                let subscription = stored.as_ref().map(|stored| stored.id);
+                if let Some(stored) = stored {
+                    confirm_subscription(cx, from, stored, Some(queue), turn);
                 }
                 self.configure_consumer(cx, (from, id), queue, open, subscription);
                 cx.mark_dirty(queue);
@@ -159,11 +157,8 @@ impl Consumers {
         if lacks_client_session(&router.cx, from, open) {
             return Err(Refusal::Unknown("client session"));
         }
-        let client = router
-            .cx
-            .clients
-            .get(from)
-            .ok_or(Refusal::Unknown("client"))?;
+        let client = router.cx.clients.get(from);
+        let client = client.ok_or(Refusal::Unknown("client"))?;
         if client.consumers.contains_key(&id) {
             return Err(Refusal::Unknown("free consumer id"));
         }
@@ -176,38 +171,27 @@ impl Consumers {
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let queue_id = find_source(router, from, open, turn)?;
         let has_client_session = router.cx.client_session_of(from);
-        let own_subscription = router
-            .cx
-            .state
-            .queues
-            .get(queue_id)
-            .is_some_and(|queue| *queue.record.filter == *filter_for(&router.cx, from, open));
-        let queue = router
-            .cx
-            .state
-            .queues
-            .get_mut(queue_id)
-            .ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
+        let queue = router.cx.state.queues.get(queue_id);
+        let own_subscription =
+            queue.is_some_and(|queue| *queue.record.filter == *filter_for(&router.cx, from, open));
+        let queue = router.cx.state.queues.get_mut(queue_id);
+        let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
         let is_subscription = open.subscription != Subscription::Existing
             && queue.routing() == RoutingType::Multicast
             && split_fqqn(&open.address).1.is_none();
         if open.browse && !is_subscription {
             let selector = selector.filter(|_| !own_subscription);
-            queue
-                .browsers
-                .insert((from, id), Browser::new(open, selector));
+            let browser = Browser::new(open, selector);
+            queue.browsers.insert((from, id), browser);
             if let Some(client) = router.cx.clients.get_mut(from) {
                 client.consumers.insert(id, queue_id);
                 client.no_local |= open.no_local;
             }
             return Ok(queue_id);
         }
-        if queue
-            .options
-            .max_consumers
-            .is_some_and(|max| queue.consumers.len() >= max as usize)
-        {
+        let max_consumers = queue.options.max_consumers;
+        if max_consumers.is_some_and(|max| queue.consumers.len() >= max as usize) {
             return Err(Refusal::MaxConsumers(queue.name().clone()));
         }
         let selector = if own_subscription { None } else { selector };
@@ -220,7 +204,7 @@ impl Consumers {
         let alone = queue.consumers.is_empty() && queue.routing() == RoutingType::Multicast;
         queue.no_local_of = (alone && no_local).then_some(from);
         queue.add_consumer((from, id), consumer);
-        queue.await_others(turn.now.wall);
+        queue.start_dispatch_delay(turn.now.wall);
         queue.unused_since = None;
         if let Some(client) = router.cx.clients.get_mut(from) {
             client.consumers.insert(id, queue_id);
@@ -242,12 +226,8 @@ pub(crate) fn close_consumer(
     failed: bool,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue_id) = router
-        .cx
-        .clients
-        .get_mut(key.0)
-        .and_then(|client| client.consumers.remove(&key.1))
-    else {
+    let client = router.cx.clients.get_mut(key.0);
+    let Some(queue_id) = client.and_then(|client| client.consumers.remove(&key.1)) else {
         return;
     };
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
@@ -281,7 +261,7 @@ pub(crate) fn leave_queue(
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;
     };
-    let last = queue.is_deserted();
+    let last = queue.has_no_consumers();
     let (temporary, purge) = (queue.temporary, queue.options.purge_on_no_consumers);
     let name = queue.name().clone();
     if last {

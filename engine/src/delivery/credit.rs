@@ -58,7 +58,7 @@ impl Consumers {
             if !consumer.resumed.is_empty() {
                 queue.deliver_resumed(key, turn.events);
             }
-            queue.changed(key);
+            queue.consumer_changed(key);
             cx.mark_dirty(id);
         }
     }
@@ -117,11 +117,11 @@ fn awaits_more(cx: &Context, key: ConsumerKey, wall: u64) -> bool {
         return false;
     };
     if let Some(browser) = queue.browsers.get(&key) {
-        return browser.busy;
+        return browser.is_busy();
     }
     let consumer = queue.consumers.get(&key);
-    let is_hungry = consumer.is_some_and(|consumer| consumer.is_hungry());
-    is_hungry && (cx.dirty.contains(&id) || is_depaging(cx, id, wall))
+    let can_receive = consumer.is_some_and(|consumer| consumer.can_receive());
+    can_receive && (cx.dirty.contains(&id) || is_depaging(cx, id, wall))
 }
 
 /// Stops or starts delivery to a session's present and future consumers. As in Artemis, browsers are not stopped.

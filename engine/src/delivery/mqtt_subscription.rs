@@ -16,7 +16,7 @@ const FULL: Refusal = Refusal::LimitReached("bytes of client sessions");
 
 /// A subscription that was stored before its consumer was opened, with the record that it replaced.
 #[derive(Debug)]
-pub(crate) struct Keeping {
+pub(crate) struct StoredSubscription {
     pub id: SubscriptionId,
     before: Option<SubscriptionRecord>,
 }
@@ -33,7 +33,7 @@ pub(super) fn store_subscription(
     from: ConnectionId,
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
-) -> Option<Keeping> {
+) -> Option<StoredSubscription> {
     let kept = open.kept.as_deref()?;
     let session = cx.client_session_of(from)?;
     if !cx.state.client_sessions.get(session)?.kept {
@@ -63,22 +63,22 @@ pub(super) fn store_subscription(
     if before.as_ref() != Some(&record) {
         cx.commit(Some(from), &[Record::Subscription(record)], true, turn);
     }
-    Some(Keeping { id, before })
+    Some(StoredSubscription { id, before })
 }
 
 /// Corrects the stored subscription for the queue that was opened, or reverts it if opening failed.
 pub(super) fn confirm_subscription(
     cx: &mut Context,
     from: ConnectionId,
-    keeping: Keeping,
+    stored: StoredSubscription,
     opened: Option<QueueId>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(mut record) = cx.state.client_sessions.subscription_record(keeping.id) else {
+    let Some(mut record) = cx.state.client_sessions.subscription_record(stored.id) else {
         return;
     };
     let queue = opened.map(|queue| cx.state.queues.get(queue).map(|of| of.name().clone()));
-    let again = match (queue, keeping.before) {
+    let again = match (queue, stored.before) {
         (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
         (Some(_), _) => {
             // The queue does not belong to the subscription: it is an anycast queue, or that of an FQQN.
@@ -87,7 +87,7 @@ pub(super) fn confirm_subscription(
             Record::Subscription(record)
         }
         (None, Some(before)) => Record::Subscription(before),
-        (None, None) => Record::SubscriptionRemoved(keeping.id),
+        (None, None) => Record::SubscriptionRemoved(stored.id),
     };
     cx.commit(Some(from), &[again], true, turn);
 }

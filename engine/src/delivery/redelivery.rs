@@ -61,11 +61,8 @@ pub(super) fn redeliver(
         turn.now.wall.saturating_add(millis(delay))
     };
     let mut unit = Unit::new();
-    let counts = router
-        .cx
-        .settings
-        .max_redelivery_records
-        .is_none_or(|max| attempts <= max);
+    let records_max = router.cx.settings.max_redelivery_records;
+    let counts = records_max.is_none_or(|max| attempts <= max);
     let waits = at != 0 || was_scheduled;
     match paged {
         Some(place) if counts || waits => unit.push(Record::PageMark {
@@ -94,13 +91,8 @@ pub(super) fn redeliver(
     if logs {
         router.cx.commit(from, &unit, false, turn);
     }
-    if let Some(entry) = router
-        .cx
-        .state
-        .queues
-        .get_mut(queue_id)
-        .and_then(|queue| queue.entry_mut(message))
-    {
+    let queue = router.cx.state.queues.get_mut(queue_id);
+    if let Some(entry) = queue.and_then(|queue| queue.entry_mut(message)) {
         entry.attempts = attempts;
         entry.scheduled = at;
     }
@@ -198,14 +190,8 @@ fn move_undelivered(
     if let Some((routed, _)) = &routed {
         routed.records(&mut unit);
     }
-    remove_message(
-        &mut router.cx,
-        queue_id,
-        message,
-        cause.departure(),
-        &mut unit,
-        turn,
-    );
+    let why = cause.departure();
+    remove_message(&mut router.cx, queue_id, message, why, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
     let Some((routed, name)) = routed else {
         let named = cause.address(&settings);

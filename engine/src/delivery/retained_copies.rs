@@ -15,9 +15,9 @@ use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
 /// The queue length at which copying pauses.
-const WAITING: usize = 1_024;
+const QUEUE_LEN_MAX: usize = 1_024;
 /// The most nodes of the address tree that are examined per queue and turn.
-const LOOKS: usize = 512;
+const SCAN_BUDGET: usize = 512;
 
 /// The queues that are still to receive retained messages.
 #[derive(Debug, Default)]
@@ -63,7 +63,7 @@ impl Consumers {
     }
 
     /// Resumes the unfinished searches after replay.
-    pub(crate) fn resume_copies(&mut self, cx: &mut Context) {
+    pub(crate) fn resume_copies(&mut self, cx: &Context) {
         for record in cx.state.client_sessions.subscriptions() {
             let queue = cx.state.queues.named(&record.queue);
             let (Some(queue), Some(words)) = (queue, &record.owed) else {
@@ -92,7 +92,8 @@ impl Consumers {
                 continue;
             }
             let retained = &router.cx.state.retained;
-            let (found, after) = retained.search(&search.pattern, search.after.as_ref(), LOOKS);
+            let (found, after) =
+                retained.search(&search.pattern, search.after.as_ref(), SCAN_BUDGET);
             copy_to(router, queue, &found, &search, after.as_ref(), turn);
             if after.is_some() {
                 search.after = after;
@@ -104,7 +105,7 @@ impl Consumers {
 
 fn accepts_copies(cx: &Context, queue: QueueId) -> bool {
     let queue = cx.state.queues.get(queue);
-    queue.is_none_or(|queue| queue.len() < WAITING)
+    queue.is_none_or(|queue| queue.len() < QUEUE_LEN_MAX)
 }
 
 /// Commits the copies together with the search position, so that a crash neither loses nor repeats one.

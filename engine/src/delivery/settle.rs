@@ -106,7 +106,7 @@ pub(crate) fn settle_by_delivery(cx: &mut Context, key: ConsumerKey) {
 }
 
 /// Fails deliveries that are settled in an XA branch which has already been rolled back.
-pub(crate) fn settle_too_late(
+pub(crate) fn settle_in_rolled_back_branch(
     router: &mut Router,
     key: ConsumerKey,
     queue_id: QueueId,

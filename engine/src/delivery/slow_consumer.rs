@@ -12,7 +12,7 @@ use hind_model::time::Instant;
 use super::Consumers;
 use crate::context::Context;
 use crate::notice::Notice;
-use crate::queue::slow_consumer::{Pace, Rate};
+use crate::queue::slow_consumer::Rate;
 use crate::routing::Router;
 use crate::turn::Turn;
 
@@ -38,9 +38,7 @@ impl Consumers {
         let Some(queue) = cx.state.queues.get_mut(id) else {
             return;
         };
-        if queue.pace.is_none() {
-            let added = queue.counters.added;
-            queue.pace = Some(Pace { at: now, added });
+        if queue.start_slow_checks(now) {
             let at = now.after(settings.slow_consumer_check_period);
             self.slow_checks.due.insert((at, id));
         }
@@ -59,7 +57,7 @@ impl Consumers {
                 continue;
             };
             let Some((settings, least)) = settings.filter(|_| !queue.consumers.is_empty()) else {
-                queue.pace = None;
+                queue.stop_slow_checks();
                 continue;
             };
             let name = queue.name().clone();

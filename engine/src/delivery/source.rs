@@ -43,9 +43,8 @@ pub(super) fn find_source(
         && queue.routing() == RoutingType::Anycast
     {
         let (id, address, name) = (queue.id(), queue.address.clone(), queue.name().clone());
-        router
-            .cx
-            .authorize_queue(from, open.session, permission(open), &address, &name)?;
+        let cx = &mut router.cx;
+        cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
         return Ok(id);
     }
     let (id, routing) = router.address_for_use(from, open.session, &open.address, routing, turn)?;
@@ -63,9 +62,8 @@ fn fqqn_source(
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    router
-        .cx
-        .authorize(from, open.session, permission(open), &open.address)?;
+    let cx = &mut router.cx;
+    cx.authorize(from, open.session, permission(open), &open.address)?;
     let wanted = &open.selector;
     let id = router.queue_by_fqqn(from, open.session, &open.address, routing, wanted, turn)?;
     // With another consumer's selector as the filter, this one would miss messages without noticing.
@@ -108,31 +106,22 @@ fn anycast_source(
     id: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let address = router
-        .cx
-        .state
-        .addresses
-        .get(id)
-        .ok_or_else(|| Refusal::AddressMissing(open.address.clone()))?;
+    let cx = &mut router.cx;
+    let address = cx.state.addresses.get(id);
+    let address = address.ok_or_else(|| Refusal::AddressMissing(open.address.clone()))?;
     let is_anycast = |queue: &&QueueId| {
-        router
-            .cx
-            .state
-            .queues
-            .get(**queue)
-            .is_some_and(|queue| queue.routing() == RoutingType::Anycast)
+        let queue = cx.state.queues.get(**queue);
+        queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
     };
     let existing = address.queues.iter().find(is_anycast).copied();
     if existing.is_none() && !address.settings.auto_create_queues {
         return Err(Refusal::QueueMissing(open.address.clone()));
     }
     let name = existing
-        .and_then(|id| router.cx.state.queues.get(id))
+        .and_then(|id| cx.state.queues.get(id))
         .map_or_else(|| open.address.clone(), |queue| queue.name().clone());
     let permission = permission(open);
-    router
-        .cx
-        .authorize_queue(from, open.session, permission, &open.address, &name)?;
+    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
     if let Some(existing) = existing {
         return Ok(existing);
     }
@@ -153,9 +142,10 @@ fn subscription_queue(
     address: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
+    let cx = &mut router.cx;
     let (name, durable, shared) = match &open.subscription {
         Subscription::Existing => return Err(Refusal::QueueMissing(open.address.clone())),
-        Subscription::Temporary => (Arc::from(router.cx.random.uuid()), false, false),
+        Subscription::Temporary => (Arc::from(cx.random.uuid()), false, false),
         Subscription::Named {
             queue,
             durable,
@@ -163,11 +153,9 @@ fn subscription_queue(
         } => (queue.clone(), *durable, *shared),
     };
     let permission = permission(open);
-    router
-        .cx
-        .authorize_queue(from, open.session, permission, &open.address, &name)?;
-    let filter: Arc<str> = filter_for(&router.cx, from, open).into();
-    if let Some(existing) = router.cx.state.queues.named(&name) {
+    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
+    let filter: Arc<str> = filter_for(cx, from, open).into();
+    if let Some(existing) = cx.state.queues.named(&name) {
         let same = existing.address_id() == address && *existing.record.filter == *filter;
         if !same || (!shared && !existing.consumers.is_empty()) {
             return Err(Refusal::SubscriptionInUse(name));
@@ -180,22 +168,16 @@ fn subscription_queue(
         router.cx.wait_for_everything(from, turn);
         return Ok(id);
     }
-    let client = router.cx.clients.get(from);
+    let client = cx.clients.get(from);
     let permission = if durable || client.is_some_and(|client| client.durable_leave) {
         Permission::CreateDurableQueue
     } else {
         Permission::CreateNonDurableQueue
     };
-    router
-        .cx
-        .authorize_queue(from, open.session, permission, &open.address, &name)?;
+    cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
     router.check_queue_limit(from, open.session)?;
-    let settings = router
-        .cx
-        .state
-        .addresses
-        .get(address)
-        .map(|of| of.settings.clone());
+    let bound_to = router.cx.state.addresses.get(address);
+    let settings = bound_to.map(|of| of.settings.clone());
     let chosen = QueueOptionsOverrides {
         max_consumers: (!shared).then_some(Some(1)),
         ..QueueOptionsOverrides::default()

@@ -45,12 +45,12 @@ impl Engine {
 
     /// Bytes of pages that were submitted to the disk and are not yet written.
     pub fn page_backlog(&self) -> u64 {
-        self.router.pages.bytes_under_way()
+        self.router.pages.write_backlog()
     }
 
     /// How often a queue was checked for messages to depage.
     pub fn depage_checks(&self) -> u64 {
-        self.depager.page_looks()
+        self.depager.checks()
     }
 
     /// The number of queues that have a timer for a scheduled message.

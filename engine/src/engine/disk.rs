@@ -19,7 +19,7 @@ impl Engine {
             cx, pages, flow, ..
         } = &mut self.router;
         let under_way =
-            turn.storage.backlog() + self.large.unwritten_bytes() + pages.bytes_under_way();
+            turn.storage.backlog() + self.large.unwritten_bytes() + pages.write_backlog();
         flow.set_disk_space(cx, pages, space, under_way, turn);
     }
 

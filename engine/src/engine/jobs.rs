@@ -20,7 +20,11 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.mqtt_sessions.deadline(),
-        run: |engine, turn| engine.mqtt_sessions.expire_claims(&mut engine.router, turn),
+        run: |engine, turn| {
+            engine
+                .mqtt_sessions
+                .expire_takeovers(&mut engine.router, turn)
+        },
     },
     // Expiry of MQTT sessions, and delayed wills.
     Job {

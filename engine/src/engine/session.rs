@@ -150,13 +150,7 @@ impl Engine {
         if size + entry.key.len() + entry.value.len() > METADATA_BYTES_MAX {
             return Err(Refusal::LimitReached("metadata of one session"));
         }
-        let before = session
-            .metadata
-            .insert(entry.key.clone(), entry.value.clone());
-        if let Some(before) = before {
-            self.metadata.subtract(entry.key.clone(), before);
-        }
-        self.metadata.add(entry.key.clone(), entry.value.clone());
+        self.metadata.set(session, &entry.key, &entry.value);
         if *entry.key == *CLIENT_ID {
             session.client_id = Some(entry.value.clone());
         }

@@ -53,7 +53,7 @@ impl LargeMessages {
 
     fn note_not_inflated(
         &mut self,
-        cx: &mut Context,
+        cx: &Context,
         from: ConnectionId,
         consumer: ConsumerId,
         message: MessageId,

@@ -85,11 +85,8 @@ fn take_delivery(
     let queue_id = *client.consumers.get(&download.consumer)?;
     let queue = cx.state.queues.get_mut(queue_id)?;
     let key = (from, download.consumer);
-    let given = queue
-        .consumers
-        .get(&key)?
-        .unsettled
-        .message(download.delivery)?;
+    let consumer = queue.consumers.get(&key)?;
+    let given = consumer.unsettled.message(download.delivery)?;
     let body = queue.entry(given)?.message.body.large()?;
     if body.id != download.body.id {
         // The client has reused the consumer id.

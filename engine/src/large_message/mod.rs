@@ -74,15 +74,13 @@ impl LargeMessages {
 
     /// Deletes unreferenced files, which a crash has left behind. A missing file is noticed when it is read, where a
     /// pair can still repair it.
-    fn large_files_found(&mut self, cx: &mut Context, files: &[LargeId], turn: &mut Turn<'_>) {
-        let (state, large) = (&cx.state, &self);
+    fn large_files_found(&self, cx: &Context, files: &[LargeId], turn: &mut Turn<'_>) {
         // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
-        let unneeded = files
-            .iter()
-            .filter(|file| state.large_count(**file) == 0 && !large.uploading.contains_key(file));
-        for file in unneeded {
-            turn.storage
-                .ask(Request::Large(LargeRequest::Delete(*file)));
+        for file in files {
+            if cx.state.large_count(*file) == 0 && !self.uploading.contains_key(file) {
+                let delete = LargeRequest::Delete(*file);
+                turn.storage.ask(Request::Large(delete));
+            }
         }
     }
 }
@@ -112,9 +110,9 @@ pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
 }
 
 /// Deletes the file of a body that is durably unreferenced.
-pub(crate) fn delete_large(cx: &mut Context, body: LargeId, turn: &mut Turn<'_>) {
+pub(crate) fn delete_large(cx: &Context, body: LargeId, turn: &mut Turn<'_>) {
     let needed = cx.state.large_count(body) > 0;
-    debug_assert!(!needed, "what has gone stays gone");
+    debug_assert!(!needed, "a released body is referenced again");
     if !needed {
         turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
     }

@@ -19,7 +19,7 @@ use crate::storage::request::{LargeRequest, Request};
 use crate::turn::Turn;
 
 /// The most bytes that all uploads together may buffer. Above it, even small pieces are written at once.
-const COLLECTING: u64 = 32 * 1024 * 1024;
+const BUFFERED_MAX: u64 = 32 * 1024 * 1024;
 
 impl LargeMessages {
     /// Handles an upload command.
@@ -49,10 +49,9 @@ impl LargeMessages {
                 }
             }
             UploadCommand::Append(bytes) => {
-                router
-                    .flow
-                    .check_disk_budget(&mut router.cx, &router.pages, turn);
-                if router.flow.is_disk_full() {
+                let flow = &mut router.flow;
+                flow.check_disk_budget(&mut router.cx, &router.pages, turn);
+                if flow.is_disk_full() {
                     self.append_on_full_disk(router, from, id, turn);
                 }
                 self.append(&mut router.cx, from, id, &bytes, turn);
@@ -75,18 +74,13 @@ impl LargeMessages {
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
         let address = router.target(from, session, probe, turn)?.address;
-        if let Some(refusal) = router
-            .flow
-            .refuses_at_once(&router.cx, &router.pages, address)
-        {
+        let flow = &router.flow;
+        if let Some(refusal) = flow.refuses_at_once(&router.cx, &router.pages, address) {
             return Err(refusal);
         }
         let limit = router.cx.settings.limits.uploads;
-        let client = router
-            .cx
-            .clients
-            .get(from)
-            .ok_or(Refusal::Unknown("client"))?;
+        let client = router.cx.clients.get(from);
+        let client = client.ok_or(Refusal::Unknown("client"))?;
         if client.uploads.contains_key(&id) {
             return Err(Refusal::Unknown("free upload id"));
         }
@@ -118,7 +112,7 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) {
         // Uploads have no time limit, so their buffers share a bound. Beyond it, pieces are written as they arrive.
-        let scarce = cx.upload_buffers >= cx.share_of_memory(16, COLLECTING);
+        let scarce = cx.upload_buffers >= cx.share_of_memory(16, BUFFERED_MAX);
         let upload = upload_mut(cx, from, id);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
             // The upload was refused or aborted. Bytes that were already in transit are discarded.
@@ -157,9 +151,8 @@ impl LargeMessages {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
                 self.abort_upload(&mut router.cx, from, id, turn);
-                let refusal = router
-                    .flow
-                    .refuses_at_once(&router.cx, &router.pages, address);
+                let flow = &router.flow;
+                let refusal = flow.refuses_at_once(&router.cx, &router.pages, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
                 router.cx.answer(from, None, Err(refusal), turn);
             }

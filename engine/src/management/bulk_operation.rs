@@ -20,7 +20,7 @@ use super::{Management, send_reply};
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::paging::Depager;
-use crate::queue::overview::Seen;
+use crate::queue::listing::ListPosition;
 use crate::queue::page_cursor::Place;
 use crate::routing::Router;
 use crate::turn::Turn;
@@ -59,7 +59,7 @@ pub(crate) struct BulkOperation {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
     /// Ready and scheduled messages; ends when all have been seen.
-    Memory(Seen),
+    Memory(ListPosition),
     /// Pages, from this place on; the next read needs this length to hold a whole message. Ends with the last page.
     Pages(Place, u64),
     /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
@@ -100,9 +100,11 @@ impl Call<'_, '_> {
     pub(super) fn start_bulk_operation(&mut self, queue: QueueId, task: Task) -> Outcome {
         let is_busy = self.management.bulk_operations_in_progress() >= BULK_OPERATIONS_MAX;
         let (id, is_change, start) = match &task {
-            Task::Change(change) => (change.id(), true, Seen::default()),
-            Task::List(it) if it.of_scheduled => (None, false, Seen::Scheduled(0, MessageId(0))),
-            Task::List(_) => (None, false, Seen::default()),
+            Task::Change(change) => (change.id(), true, ListPosition::default()),
+            Task::List(it) if it.of_scheduled => {
+                (None, false, ListPosition::Scheduled(0, MessageId(0)))
+            }
+            Task::List(_) => (None, false, ListPosition::default()),
         };
         // A change must not stop halfway for this reason.
         if is_busy && is_change && id.is_none() {
@@ -202,7 +204,7 @@ fn scan_memory(router: &mut Router, bulk: &mut BulkOperation, turn: &mut Turn<'_
             bulk.step = Step::Done;
             return;
         };
-        let (found, seen) = queue.look_further(seen, bulk.last, PORTION - examined);
+        let (found, seen) = queue.list_next(seen, bulk.last, PORTION - examined);
         bulk.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
         examined += found.len().max(1);
         for id in found {

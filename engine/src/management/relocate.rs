@@ -255,7 +255,7 @@ fn route_to_queue(
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
     let queue = router.cx.state.queues.get(to).filter(|queue| {
-        queue.options.enabled && !(queue.options.purge_on_no_consumers && queue.is_deserted())
+        queue.options.enabled && !(queue.options.purge_on_no_consumers && queue.has_no_consumers())
     });
     let (Some(mut copy), Some(queue)) = (copy, queue) else {
         return Ok(None);

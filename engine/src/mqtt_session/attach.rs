@@ -31,6 +31,7 @@ use crate::client_session::sessions::ClientSession;
 use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
@@ -105,14 +106,13 @@ impl MqttSessions {
         let before = router.cx.state.client_sessions.of_client(&attach.client_id);
         let holder = before.and_then(|before| before.connection);
         if let Some(holder) = holder.filter(|holder| *holder != from) {
-            return self.claim(&mut router.cx, holder, from, session, attach, turn);
+            return self.wait_for_session(&mut router.cx, holder, from, session, attach, turn);
         }
         let ticket = attach.ticket;
         match try_attach(router, from, session, attach, turn) {
             Ok(attached) => {
-                router
-                    .cx
-                    .send_event(from, Event::Attached(ticket, Box::new(attached)), turn)
+                let event = Event::Attached(ticket, Box::new(attached));
+                router.cx.send_event(from, event, turn);
             }
             Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
         }
@@ -146,16 +146,13 @@ impl MqttSessions {
         let left = session.kept.then(|| session.left_record());
         let (will_at, ends_at) = times(session);
         release_in_flight(&mut router.cx, id, turn);
-        router
-            .cx
-            .state
-            .client_sessions
-            .set_times(id, will_at, ends_at);
+        let sessions = &mut router.cx.state.client_sessions;
+        sessions.set_times(id, will_at, ends_at);
         if let Some(left) = left {
             router.cx.commit(Some(from), &[left], false, turn);
         }
         run_session_timers(router, id, turn);
-        self.answer_claims(router, from, turn);
+        self.retry_waiting_connects(router, from, turn);
     }
 }
 
@@ -166,22 +163,17 @@ fn try_attach(
     attach: Attach,
     turn: &mut Turn<'_>,
 ) -> Result<Attached, Refusal> {
-    let client = router
-        .cx
-        .clients
-        .get(from)
-        .ok_or(Refusal::Unknown("client"))?;
+    let client = router.cx.clients.get(from);
+    let client = client.ok_or(Refusal::Unknown("client"))?;
     if client.client_session.is_some() {
         return Err(Refusal::Unknown("connection without a client session"));
     }
     let of_connection = client.sessions.get(&session);
+    let of_connection = of_connection.ok_or(Refusal::Unknown("session"))?;
     let identity = Identity {
         // A will may outlive this session, so it must not hold its permit.
         seat: None,
-        ..of_connection
-            .ok_or(Refusal::Unknown("session"))?
-            .identity
-            .clone()
+        ..of_connection.identity.clone()
     };
     if let Some(before) = router.cx.state.client_sessions.of_client(&attach.client_id) {
         // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
@@ -327,12 +319,8 @@ fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
 
 /// Publishes the wills and ends the sessions that are due.
 pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
-    for id in router
-        .cx
-        .state
-        .client_sessions
-        .due(turn.now.wall, DUE_PER_TURN)
-    {
+    let sessions = &router.cx.state.client_sessions;
+    for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
         run_session_timers(router, id, turn);
     }
 }
@@ -354,9 +342,8 @@ fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
         drop_subscription(router, None, &record, turn);
     }
     if logged {
-        router
-            .cx
-            .commit(None, &[Record::ClientSessionRemoved(id)], true, turn);
+        let removed = Record::ClientSessionRemoved(id);
+        router.cx.commit(None, &[removed], true, turn);
     } else {
         router.cx.state.client_sessions.remove(id);
     }
@@ -376,7 +363,7 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
     };
     if is_reserved(queue, flight) {
         let mut unit = Unit::new();
-        let why = crate::queue::tally::Departure::Acknowledged;
+        let why = Departure::Acknowledged;
         match flight.place {
             Some(place) if queue.entry(flight.message).is_none() => {
                 // It has not been depaged since the broker started.
@@ -391,7 +378,7 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
         cx.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
         // From now on it may expire in its page.
-        queue.cursor.look_anew(place.page);
+        queue.cursor.rescan_for_expiry(place.page);
     }
 }
 
@@ -465,7 +452,7 @@ pub(crate) fn exclude_publishers(cx: &mut Context) {
 fn admit_client_session(cx: &Context, attach: &Attach) -> Result<(), Refusal> {
     let sessions = &cx.state.client_sessions;
     let is_new = sessions.of_client(&attach.client_id).is_none();
-    if is_new && attach.expiry != hind_model::client_session::SessionExpiry::AT_ONCE {
+    if is_new && attach.expiry != SessionExpiry::AT_ONCE {
         check_session_memory(cx)?;
     }
     Ok(())

@@ -10,17 +10,17 @@ mod will;
 
 use hind_model::time::Instant;
 
-use takeover::Claims;
+use takeover::Takeovers;
 
 /// Connects MQTT clients to their sessions, and holds the CONNECTs that wait for a takeover.
 #[derive(Debug, Default)]
 pub(crate) struct MqttSessions {
-    claims: Claims,
+    waiting: Takeovers,
 }
 
 impl MqttSessions {
     /// When the next takeover times out.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.claims.deadline()
+        self.waiting.deadline()
     }
 }

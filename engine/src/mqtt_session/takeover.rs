@@ -16,13 +16,13 @@ use crate::routing::Router;
 use crate::turn::Turn;
 
 /// How long a connection that is taken over has to close. Its peer may have stopped reading long ago.
-const TO_CLOSE: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a CONNECT that may not take over waits for a DISCONNECT of the old connection to be read.
-const TO_BE_READ: Duration = Duration::from_millis(100);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A CONNECT that waits until another connection releases its session.
 #[derive(Debug)]
-struct Claim {
+struct WaitingConnect {
     from: ConnectionId,
     session: SessionId,
     attach: Attach,
@@ -32,41 +32,41 @@ struct Claim {
 ///
 /// *Invariant*: `deadlines` has one time for each connection in `by_holder`, that of its first waiting CONNECT.
 #[derive(Debug, Default)]
-pub(crate) struct Claims {
-    on: BTreeMap<ConnectionId, (Instant, Vec<Claim>)>,
+pub(crate) struct Takeovers {
+    by_holder: BTreeMap<ConnectionId, (Instant, Vec<WaitingConnect>)>,
     deadlines: BTreeSet<(Instant, ConnectionId)>,
 }
 
-impl Claims {
+impl Takeovers {
     /// When the next wait times out.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
     /// Adds a CONNECT. Returns whether the holder must be notified: this is the first one that takes its session over.
-    fn add(&mut self, holder: ConnectionId, until: Instant, claim: Claim) -> bool {
-        let (_, claims) = self.on.entry(holder).or_insert_with(|| {
+    fn add(&mut self, holder: ConnectionId, until: Instant, connect: WaitingConnect) -> bool {
+        let (_, waiting) = self.by_holder.entry(holder).or_insert_with(|| {
             self.deadlines.insert((until, holder));
             (until, Vec::new())
         });
-        let is_told = claims.iter().any(|claim| claim.attach.take_over);
-        let takes_over = claim.attach.take_over;
-        claims.push(claim);
-        takes_over && !is_told
+        let is_notified = waiting.iter().any(|connect| connect.attach.take_over);
+        let takes_over = connect.attach.take_over;
+        waiting.push(connect);
+        takes_over && !is_notified
     }
 
-    fn take(&mut self, holder: ConnectionId) -> Vec<Claim> {
-        let Some((until, claims)) = self.on.remove(&holder) else {
+    fn take(&mut self, holder: ConnectionId) -> Vec<WaitingConnect> {
+        let Some((until, waiting)) = self.by_holder.remove(&holder) else {
             return Vec::new();
         };
         self.deadlines.remove(&(until, holder));
-        claims
+        waiting
     }
 }
 
 impl MqttSessions {
     /// Defers a CONNECT until `holder` has released the session.
-    pub(super) fn claim(
+    pub(super) fn wait_for_session(
         &mut self,
         cx: &mut Context,
         holder: ConnectionId,
@@ -75,17 +75,17 @@ impl MqttSessions {
         attach: Attach,
         turn: &mut Turn<'_>,
     ) {
-        let patience = match attach.take_over {
-            true => TO_CLOSE,
-            false => TO_BE_READ,
+        let timeout = match attach.take_over {
+            true => CLOSE_TIMEOUT,
+            false => DISCONNECT_TIMEOUT,
         };
-        let claim = Claim {
+        let connect = WaitingConnect {
             from,
             session,
             attach,
         };
-        let until = turn.now.monotonic.after(patience);
-        if self.claims.add(holder, until, claim) {
+        let until = turn.now.monotonic.after(timeout);
+        if self.waiting.add(holder, until, connect) {
             // Ordered after the reply that gave the holder its session.
             cx.send_event(holder, Event::TakenOver, turn);
         }
@@ -93,36 +93,35 @@ impl MqttSessions {
 
     /// Retries the CONNECTs that waited for `holder`. The first gets the session, and the others then wait for that
     /// one.
-    pub(super) fn answer_claims(
+    pub(super) fn retry_waiting_connects(
         &mut self,
         router: &mut Router,
         holder: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
-        for claim in self.claims.take(holder) {
-            self.attach(router, claim.from, claim.session, claim.attach, turn);
+        for connect in self.waiting.take(holder) {
+            self.attach(router, connect.from, connect.session, connect.attach, turn);
         }
     }
 
     /// Handles timeouts. The holder loses its session if a CONNECT may take it over; otherwise the CONNECTs are
     /// refused.
-    pub(crate) fn expire_claims(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
-        while let Some((at, holder)) = self.claims.deadlines.first().copied()
+    pub(crate) fn expire_takeovers(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        while let Some((at, holder)) = self.waiting.deadlines.first().copied()
             && at <= turn.now.monotonic
         {
-            let claims = self.claims.take(holder);
-            if claims.iter().any(|claim| claim.attach.take_over) {
+            let waiting = self.waiting.take(holder);
+            if waiting.iter().any(|connect| connect.attach.take_over) {
                 self.disconnect_session(router, holder, turn);
             }
-            for claim in claims {
-                let Claim { from, attach, .. } = &claim;
+            for connect in waiting {
+                let WaitingConnect { from, attach, .. } = &connect;
                 if has_client_session(&router.cx, holder) {
                     let refusal = Refusal::ClientIdInUse(attach.client_id.clone());
-                    router
-                        .cx
-                        .answer(*from, Some(attach.ticket), Err(refusal), turn);
+                    let ticket = Some(attach.ticket);
+                    router.cx.answer(*from, ticket, Err(refusal), turn);
                 } else {
-                    self.attach(router, claim.from, claim.session, claim.attach, turn);
+                    self.attach(router, connect.from, connect.session, connect.attach, turn);
                 }
             }
         }

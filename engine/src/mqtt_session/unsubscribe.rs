@@ -17,11 +17,8 @@ pub(super) fn unsubscribe(
     consumer: ConsumerId,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let client = router
-        .cx
-        .clients
-        .get(from)
-        .ok_or(Refusal::Unknown("client"))?;
+    let client = router.cx.clients.get(from);
+    let client = client.ok_or(Refusal::Unknown("client"))?;
     let queue = client.consumers.get(&consumer).copied();
     let queue = queue.ok_or(Refusal::Unknown("consumer"))?;
     let of = router.cx.state.queues.get(queue);
@@ -41,12 +38,8 @@ pub(super) fn drop_subscription(
     record: &SubscriptionRecord,
     turn: &mut Turn<'_>,
 ) {
-    let queue = router
-        .cx
-        .state
-        .queues
-        .named(&record.queue)
-        .map(|queue| queue.id());
+    let queue = router.cx.state.queues.named(&record.queue);
+    let queue = queue.map(|queue| queue.id());
     let others = record.shared && router.cx.state.client_sessions.sharing(&record.queue) > 1;
     if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
         match router.cx.state.queues.get_mut(id) {
@@ -57,7 +50,6 @@ pub(super) fn drop_subscription(
             _ => router.delete_queue(from, id, turn),
         }
     }
-    router
-        .cx
-        .commit(from, &[Record::SubscriptionRemoved(record.id)], true, turn);
+    let removed = Record::SubscriptionRemoved(record.id);
+    router.cx.commit(from, &[removed], true, turn);
 }

@@ -4,7 +4,7 @@
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 
 use super::Depager;
-use super::depage::{Look, advance_cursor, end_read};
+use super::depage::{Pass, advance_cursor, end_read};
 use super::depage_limit::depage_window;
 use crate::context::Context;
 use crate::notice::Notice;
@@ -60,7 +60,7 @@ pub(super) fn report_lost(
 }
 
 fn log_damage(
-    cx: &mut Context,
+    cx: &Context,
     address: AddressId,
     page: PageId,
     what: String,
@@ -100,12 +100,12 @@ pub(crate) fn skip_unreadable(
         index: end,
         offset,
     };
-    let look = Look {
+    let pass = Pass {
         queue: id,
         purpose,
         from: place.unwrap_or_default(),
         window: depage_window(cx, id),
         wall: turn.now.wall,
     };
-    advance_cursor(cx, look, to);
+    advance_cursor(cx, pass, to);
 }

@@ -16,7 +16,7 @@ use super::depage_limit::{
     depage_capacity, depage_window, has_prefetched, may_depage, note_reads_held,
 };
 use super::intake::{is_wanted, release_after, take_in};
-use super::non_destructive::{leave_in_pages, show_up_to};
+use super::non_destructive::{leave_in_pages, reveal_up_to};
 use super::store::stop_paging_if_done;
 use crate::address::pages::{Page, Stage};
 use crate::context::Context;
@@ -31,12 +31,12 @@ const CHUNK: u64 = 1024 * 1024;
 /// The smallest read, however little capacity the queue has.
 const CHUNK_MIN: u64 = 64 * 1024;
 /// The most reads in progress for all queues together.
-const READS: usize = 8;
+const READS_MAX: usize = 8;
 /// The most messages taken at once from the unwritten part of a page.
 const PORTION: usize = 512;
 
 /// A message read from a page.
-pub(crate) struct Found {
+pub(crate) struct ReadMessage {
     pub index: u32,
     /// Its file offset; `None` if it was not written yet.
     pub offset: Option<u64>,
@@ -45,7 +45,7 @@ pub(crate) struct Found {
 
 /// The parameters of one pass over a part of a page.
 #[derive(Clone, Copy)]
-pub(crate) struct Look {
+pub(crate) struct Pass {
     pub queue: QueueId,
     pub purpose: Purpose,
     /// Where the pass begins.
@@ -57,12 +57,12 @@ pub(crate) struct Look {
 }
 
 /// The result of [`decode_chunk`].
-type Looked = (Vec<Found>, Vec<u32>, u32, Option<u64>);
+type DecodedChunk = (Vec<ReadMessage>, Vec<u32>, u32, Option<u64>);
 
 impl Depager {
     /// How often a queue was checked for messages to depage.
-    pub(crate) fn page_looks(&self) -> u64 {
-        self.looks
+    pub(crate) fn checks(&self) -> u64 {
+        self.checks
     }
 
     /// Depages for the queues that were scheduled for it: from memory at once, or by requesting a read. Returns whether
@@ -75,7 +75,7 @@ impl Depager {
         other_reads: usize,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let reads_max = READS + other_reads;
+        let reads_max = READS_MAX + other_reads;
         let mut given = false;
         for id in std::mem::take(&mut cx.to_depage) {
             given |= self.depage_queue(cx, id, false, reads_max, turn);
@@ -91,7 +91,7 @@ impl Depager {
 
     /// When a failed read is to be repeated. At the limit of reads, the retry waits for the next completion instead.
     pub(crate) fn retry_deadline(&self, other_reads: usize) -> Option<Instant> {
-        let has_capacity = self.reads.len() < READS + other_reads;
+        let has_capacity = self.reads.len() < READS_MAX + other_reads;
         self.retries.deadline().filter(|_| has_capacity)
     }
 
@@ -104,7 +104,7 @@ impl Depager {
         reads_max: usize,
         turn: &mut Turn<'_>,
     ) -> bool {
-        self.looks += 1;
+        self.checks += 1;
         let Some(queue) = cx.state.queues.get(id) else {
             return false;
         };
@@ -118,7 +118,7 @@ impl Depager {
                 note_reads_held(cx, id, turn);
             } else {
                 release_after(cx, id, MessageId(u64::MAX), turn);
-                show_up_to(cx, id, None);
+                reveal_up_to(cx, id, None);
                 stop_paging_if_done(cx, address, turn);
             }
             return false;
@@ -138,7 +138,7 @@ impl Depager {
             && let Some(least) = queue.searched_least(window)
         {
             let from = least.max(queue.cursor.next);
-            queue.look_on(from, place, window);
+            queue.skip_search_to(from, place, window);
         }
         let page = cx.state.pages.get(place.page);
         if page.is_some_and(|page| place.index >= page.in_file) {
@@ -169,7 +169,7 @@ impl Depager {
             self.waiting.wait(id);
             return;
         }
-        let room = match purpose {
+        let capacity = match purpose {
             Purpose::Next => depage_capacity(cx, id, purpose).clamp(CHUNK_MIN, CHUNK),
             Purpose::Due | Purpose::Search => CHUNK,
         };
@@ -182,12 +182,12 @@ impl Depager {
             Purpose::Search => queue.cursor.search = place,
             Purpose::Due => queue.cursor.due = place,
         }
-        let length = room.max(queue.cursor.at_least);
-        self.request_read(cx, place, length, turn)
-            .readers
-            .push((id, purpose));
+        let length = capacity.max(queue.cursor.at_least);
+        let read = self.request_read(cx, place, length, turn);
+        read.readers.push((id, purpose));
     }
 
+    /// Depages from a completed read. `chunk` is the page, the file offset, and whether the file was truncated.
     pub(crate) fn read_chunk(
         &mut self,
         cx: &mut Context,
@@ -207,7 +207,7 @@ impl Depager {
         };
         let last = cut_short || offset + bytes.len() as u64 >= page.written;
         let end = page.in_file.min(page.visible());
-        let look = Look {
+        let pass = Pass {
             queue: id,
             purpose,
             from,
@@ -215,7 +215,7 @@ impl Depager {
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
-        let Some((found, mut missing, mut index, unseen)) = decode_chunk(cx, look, &mut entries)
+        let Some((found, mut missing, mut index, unseen)) = decode_chunk(cx, pass, &mut entries)
         else {
             self.unknown_format = Some(page_id);
             return;
@@ -236,10 +236,10 @@ impl Depager {
             index,
             offset: unseen.unwrap_or(resume.offset),
         };
-        let to = take_in(cx, look, found, turn).unwrap_or(end);
+        let to = take_in(cx, pass, found, turn).unwrap_or(end);
         missing.retain(|index| *index < to.index);
         report_lost(cx, id, page_id, &missing, what, turn);
-        advance_cursor(cx, look, to);
+        advance_cursor(cx, pass, to);
     }
 }
 
@@ -270,7 +270,7 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
         };
         return Some((Purpose::Due, place));
     }
-    if queue.consumers.is_empty() || queue.is_still() {
+    if queue.consumers.is_empty() || queue.is_suspended() {
         return None;
     }
     if may_depage(cx, id, Purpose::Next) && !has_prefetched(cx, id) {
@@ -332,42 +332,42 @@ fn read_from_memory(
     let visible = page.visible();
     let kept = page.unwritten.iter();
     let from = kept.skip_while(|one| one.index < place.index);
-    let found: Vec<Found> = from
+    let found: Vec<ReadMessage> = from
         .take_while(|one| one.index < visible)
         .take(PORTION)
-        .map(|one| Found {
+        .map(|one| ReadMessage {
             index: one.index,
             offset: None,
             record: one.record.clone(),
         })
         .collect();
     let end = found.last().map_or(visible, |last| last.index + 1);
-    let look = Look {
+    let pass = Pass {
         queue: id,
         purpose,
         from: place,
         window: depage_window(cx, id),
         wall: turn.now.wall,
     };
-    let to = take_in(cx, look, found, turn).unwrap_or(Place {
+    let to = take_in(cx, pass, found, turn).unwrap_or(Place {
         index: end,
         ..place
     });
-    advance_cursor(cx, look, to);
+    advance_cursor(cx, pass, to);
     cx.to_depage.insert(id);
 }
 
 /// Decodes a chunk for a queue. Returns its messages, the missing indices, the next index, and the offset of the first
 /// message that is not visible yet. `None`: an entry is intact but has an unknown format, and must not be discarded.
-fn decode_chunk(cx: &Context, look: Look, entries: &mut Entries<'_>) -> Option<Looked> {
-    let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), look.from.index);
+fn decode_chunk(cx: &Context, pass: Pass, entries: &mut Entries<'_>) -> Option<DecodedChunk> {
+    let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), pass.from.index);
     let mut unseen = None;
-    let page = cx.state.pages.get(look.from.page);
-    let share = page.and_then(|page| page.share(look.queue));
+    let page = cx.state.pages.get(pass.from.page);
+    let share = page.and_then(|page| page.share(pass.queue));
     let visible = page.map_or(0, Page::visible);
     let mut addresses = LastAddress::default();
     for entry in entries {
-        if entry.index < look.from.index {
+        if entry.index < pass.from.index {
             continue;
         }
         if entry.index >= visible {
@@ -377,10 +377,10 @@ fn decode_chunk(cx: &Context, look: Look, entries: &mut Entries<'_>) -> Option<L
         missing.extend(next..entry.index);
         next = entry.index + 1;
         let pending = share.is_some_and(|share| share.pending.contains(entry.index));
-        if !pending || !is_wanted(cx, look, &entry, &mut addresses) {
+        if !pending || !is_wanted(cx, pass, &entry, &mut addresses) {
             continue;
         }
-        found.push(Found {
+        found.push(ReadMessage {
             index: entry.index,
             offset: Some(entry.offset),
             record: entry.decode(&mut addresses)?,
@@ -401,29 +401,29 @@ pub(super) fn end_read(cx: &mut Context, id: QueueId, purpose: Purpose) -> Optio
 }
 
 /// Moves the cursor of the pass's purpose to `to`.
-pub(super) fn advance_cursor(cx: &mut Context, look: Look, to: Place) {
+pub(super) fn advance_cursor(cx: &mut Context, pass: Pass, to: Place) {
     let page = cx.state.pages.get(to.page);
     let ends = page.is_none_or(|page| to.index >= page.visible());
     // Messages that are added or become visible later may expire too.
     let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
-    let Some(queue) = cx.state.queues.get_mut(look.queue) else {
+    let Some(queue) = cx.state.queues.get_mut(pass.queue) else {
         return;
     };
-    match look.purpose {
+    match pass.purpose {
         Purpose::Next => queue.read_up_to(to),
         Purpose::Search => {
             queue.cursor.search = to;
-            queue.searched(look.from, to, look.window);
+            queue.searched(pass.from, to, pass.window);
         }
         Purpose::Due => {
             queue.cursor.due = if ends { Place::default() } else { to };
             if ends && !is_final {
-                queue.cursor.look_anew(to.page);
+                queue.cursor.rescan_for_expiry(to.page);
             }
         }
     }
-    cx.set_alarm(look.queue);
-    cx.mark_dirty(look.queue);
+    cx.set_alarm(pass.queue);
+    cx.mark_dirty(pass.queue);
 }
 
 /// Schedules reads of pages with expired messages, so that these expire without being consumed.

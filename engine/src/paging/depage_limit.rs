@@ -12,11 +12,11 @@ use crate::queue::page_cursor::Purpose;
 use crate::turn::Turn;
 
 /// The depage window of a queue, in bytes, while paging addresses have no memory left.
-const PRESSED: u64 = 256 * 1024;
+const WINDOW_UNDER_PRESSURE: u64 = 256 * 1024;
 /// Under memory pressure, all queues together may depage `global-max-size` divided by this.
-const PRESSED_PART: u64 = 8;
+const SHARE_UNDER_PRESSURE: u64 = 8;
 /// The interval between warnings for one queue, as in Artemis.
-const SAID_EVERY: Duration = Duration::from_secs(60);
+const WARN_EVERY: Duration = Duration::from_secs(60);
 
 pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
     let queue = cx.state.queues.get(id);
@@ -38,9 +38,13 @@ pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
             left: free,
         };
     }
-    let all = cx.share_of_memory(PRESSED_PART, u64::MAX);
+    let all = cx.share_of_memory(SHARE_UNDER_PRESSURE, u64::MAX);
     Window {
-        bytes: if free > 0 { bytes } else { bytes.min(PRESSED) },
+        bytes: if free > 0 {
+            bytes
+        } else {
+            bytes.min(WINDOW_UNDER_PRESSURE)
+        },
         messages,
         left: free.max(all.saturating_sub(cx.state.from_pages.bytes)),
     }
@@ -87,7 +91,7 @@ pub(super) fn has_prefetched(cx: &Context, id: QueueId) -> bool {
         let below = |limit: &u64| read.is_none_or(|read| *limit < read);
         prefetch.filter(below).is_some_and(|limit| ready >= limit)
     };
-    let (bytes, messages) = (queue.ready_bytes, queue.ready.len() as u64);
+    let (bytes, messages) = (queue.ready_bytes(), queue.ready_len() as u64);
     reached(
         settings.prefetch_page_bytes,
         settings.max_read_page_bytes,
@@ -105,16 +109,16 @@ pub(super) fn note_reads_held(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
-    let wanted = !queue.hungry.is_empty() && queue.ready.is_empty();
+    let wanted = queue.is_starved();
     let cursor = &mut queue.cursor;
     let now = turn.now.monotonic;
     let recently = cursor
-        .held_said
-        .is_some_and(|said| now.since(said) < SAID_EVERY);
+        .held_warned
+        .is_some_and(|warned| now.since(warned) < WARN_EVERY);
     if !full || !wanted || recently || cursor.in_memory.messages == 0 {
         return;
     }
-    cursor.held_said = Some(now);
+    cursor.held_warned = Some(now);
     let in_memory = cursor.in_memory;
     let (address, queue) = (queue.address_id(), queue.name().clone());
     let Some(address) = cx.state.addresses.get(address) else {

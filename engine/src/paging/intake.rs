@@ -4,9 +4,9 @@
 use hind_model::id::{ConnectionId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
-use super::depage::{Found, Look};
+use super::depage::{Pass, ReadMessage};
 use super::depage_limit::{depage_window, has_prefetched, may_depage};
-use super::non_destructive::show_up_to;
+use super::non_destructive::reveal_up_to;
 use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
@@ -19,33 +19,33 @@ use crate::turn::Turn;
 /// Whether a message in a page is needed, and so worth copying out of the read buffer.
 pub(super) fn is_wanted(
     cx: &Context,
-    look: Look,
+    pass: Pass,
     entry: &Entry<'_>,
     addresses: &mut LastAddress,
 ) -> bool {
-    look.purpose != Purpose::Search
+    pass.purpose != Purpose::Search
         || entry
             .decode_shared(addresses)
-            .and_then(|record| searching_consumer(cx, look, entry.index, &record.message))
+            .and_then(|record| searching_consumer(cx, pass, entry.index, &record.message))
             .is_some()
 }
 
 /// The searching consumer that accepts a message, if any.
 fn searching_consumer(
     cx: &Context,
-    look: Look,
+    pass: Pass,
     index: u32,
     message: &Message,
 ) -> Option<ConsumerKey> {
-    let queue = cx.state.queues.get(look.queue)?;
+    let queue = cx.state.queues.get(pass.queue)?;
     let origin = origin_of(
         cx,
         PagePlace {
-            page: look.from.page,
+            page: pass.from.page,
             index,
         },
     );
-    queue.seeker(message, origin, look.from, look.window)
+    queue.searching_consumer(message, origin, pass.from, pass.window)
 }
 
 /// The connection that sent a paged message; 0 if unknown.
@@ -57,55 +57,55 @@ pub(crate) fn origin_of(cx: &Context, place: PagePlace) -> ConnectionId {
 /// Takes messages of a page into the queue's memory. Returns where it stopped if they did not all fit.
 pub(super) fn take_in(
     cx: &mut Context,
-    look: Look,
-    found: Vec<Found>,
+    pass: Pass,
+    found: Vec<ReadMessage>,
     turn: &mut Turn<'_>,
 ) -> Option<Place> {
-    for Found {
+    for ReadMessage {
         index,
         offset,
         record,
     } in found
     {
         let place = PagePlace {
-            page: look.from.page,
+            page: pass.from.page,
             index,
         };
         let message = &record.message;
-        let Some(mark) = mark_of_absent(cx, look.queue, place, message.id) else {
+        let Some(mark) = mark_of_absent(cx, pass.queue, place, message.id) else {
             continue;
         };
-        if !is_for_now(cx, look, place, message, mark) {
+        if !is_for_now(cx, pass, place, message, mark) {
             continue;
         }
-        let enough = look.purpose == Purpose::Next && has_prefetched(cx, look.queue);
-        let searches = look.purpose == Purpose::Search;
-        let takes = searches || (!enough && may_depage(cx, look.queue, look.purpose));
-        if !has_expired(cx, look.queue, message, look.wall) && !takes {
-            if look.purpose == Purpose::Due {
-                wait_for_capacity(cx, look.queue, place.page);
+        let enough = pass.purpose == Purpose::Next && has_prefetched(cx, pass.queue);
+        let searches = pass.purpose == Purpose::Search;
+        let takes = searches || (!enough && may_depage(cx, pass.queue, pass.purpose));
+        if !has_expired(cx, pass.queue, message, pass.wall) && !takes {
+            if pass.purpose == Purpose::Due {
+                wait_for_capacity(cx, pass.queue, place.page);
                 continue;
             }
             return Some(Place {
                 page: place.page,
                 index,
-                offset: offset.unwrap_or(look.from.offset),
+                offset: offset.unwrap_or(pass.from.offset),
             });
         }
         let finder = if searches {
-            searching_consumer(cx, look, index, message)
+            searching_consumer(cx, pass, index, message)
         } else {
             None
         };
-        take_one(cx, look, place, &record, mark, finder, turn);
-        let window = depage_window(cx, look.queue);
-        if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(look.queue)) {
+        take_one(cx, pass, place, &record, mark, finder, turn);
+        let window = depage_window(cx, pass.queue);
+        if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(pass.queue)) {
             let behind = Place {
                 page: place.page,
                 index: index + 1,
-                offset: offset.unwrap_or(look.from.offset),
+                offset: offset.unwrap_or(pass.from.offset),
             };
-            queue.stop_if_sated(finder, behind, window);
+            queue.stop_search_if_full(finder, behind, window);
         }
     }
     None
@@ -133,21 +133,21 @@ fn has_expired(cx: &Context, id: QueueId, message: &Message, wall: u64) -> bool 
 /// Whether a message is to be taken now. One that is not due yet is left in its page.
 fn is_for_now(
     cx: &mut Context,
-    look: Look,
+    pass: Pass,
     place: PagePlace,
     message: &Message,
     mark: Mark,
 ) -> bool {
-    if has_expired(cx, look.queue, message, look.wall) {
+    if has_expired(cx, pass.queue, message, pass.wall) {
         return true;
     }
-    match look.purpose {
-        Purpose::Due => is_due(cx, look, place, message, mark),
-        Purpose::Search if searching_consumer(cx, look, place.index, message).is_none() => false,
+    match pass.purpose {
+        Purpose::Due => is_due(cx, pass, place, message, mark),
+        Purpose::Search if searching_consumer(cx, pass, place.index, message).is_none() => false,
         Purpose::Search | Purpose::Next => {
-            let now = mark.scheduled <= look.wall || may_hold_scheduled(cx, look.queue);
+            let now = mark.scheduled <= pass.wall || may_hold_scheduled(cx, pass.queue);
             if !now {
-                leave_behind(cx, look.queue, place.page, message, mark);
+                leave_behind(cx, pass.queue, place.page, message, mark);
             }
             now
         }
@@ -156,17 +156,17 @@ fn is_for_now(
 
 fn take_one(
     cx: &mut Context,
-    look: Look,
+    pass: Pass,
     place: PagePlace,
     record: &MessageRecord,
     mark: Mark,
     finder: Option<ConsumerKey>,
     turn: &mut Turn<'_>,
 ) {
-    let (id, message) = (look.queue, record.message.id);
-    if look.purpose == Purpose::Next {
+    let (id, message) = (pass.queue, record.message.id);
+    if pass.purpose == Purpose::Next {
         release_after(cx, id, message, turn);
-        show_up_to(cx, id, Some(message));
+        reveal_up_to(cx, id, Some(message));
     }
     let origin = origin_of(cx, place);
     cx.state
@@ -191,16 +191,16 @@ fn take_one(
 
 /// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
 /// although it may expire.
-fn is_due(cx: &mut Context, look: Look, place: PagePlace, message: &Message, mark: Mark) -> bool {
-    let queue = cx.state.queues.get(look.queue);
+fn is_due(cx: &mut Context, pass: Pass, place: PagePlace, message: &Message, mark: Mark) -> bool {
+    let queue = cx.state.queues.get(pass.queue);
     let next = queue.map_or_else(Place::default, |queue| queue.cursor.next);
     let come_to = (place.page, place.index) < (next.page, next.index);
-    if come_to && mark.scheduled <= look.wall {
+    if come_to && mark.scheduled <= pass.wall {
         return true;
     }
     let scheduled = if come_to { mark.scheduled } else { 0 };
     let mark = Mark { scheduled, ..mark };
-    leave_behind(cx, look.queue, place.page, message, mark);
+    leave_behind(cx, pass.queue, place.page, message, mark);
     false
 }
 

@@ -13,15 +13,15 @@ mod read;
 pub(crate) mod search;
 pub(crate) mod store;
 
-use hind_model::id::QueueId;
-use hind_model::id::{AddressId, PageId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+use hind_model::id::{AddressId, PageId, QueueId};
 
 use crate::consumer_key::ConsumerKey;
 use crate::queue::page_cursor::Purpose;
 use crate::storage::page::Appender;
-use read::{ReadTurns, Retries};
+use read::{ReadQueue, Retries};
 
 /// The write side of paging: the page files that are open or being sealed.
 #[derive(Debug, Default)]
@@ -41,11 +41,11 @@ pub(crate) struct PageStore {
     /// Addresses that have reached `page-limit-bytes` or `page-limit-messages`.
     full: BTreeSet<AddressId>,
     /// Addresses whose producers are blocked until the disk catches up.
-    pressing: BTreeSet<Arc<str>>,
+    blocked: BTreeSet<Arc<str>>,
     /// Files of an earlier run whose pages are to be written again.
     left_over: BTreeSet<PageId>,
     /// Bytes handed to the disk and not yet written.
-    under_way: u64,
+    write_backlog: u64,
 }
 
 /// The read side of paging: the page reads that are in progress or waiting.
@@ -55,11 +55,11 @@ pub(crate) struct Depager {
     reads: BTreeMap<(PageId, u64), Read>,
     retries: Retries,
     /// Queues that wait until fewer reads are in progress.
-    waiting: ReadTurns,
+    waiting: ReadQueue,
     /// A page with an intact entry that this build cannot decode.
     unknown_format: Option<PageId>,
     /// How often a queue was checked for messages to read.
-    looks: u64,
+    checks: u64,
 }
 
 /// A page read in progress.

@@ -22,7 +22,7 @@ pub(crate) fn restart_depaging(cx: &mut Context, id: QueueId) {
     };
     drop(pages);
     queue.cursor.read_before = Some(first);
-    queue.cursor.is_anew = true;
+    queue.cursor.must_restart = true;
     for message in queue.left_in_pages(true) {
         cx.state.take_off(id, message);
     }
@@ -33,7 +33,7 @@ pub(super) fn leave_in_pages(cx: &mut Context, id: QueueId) {
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
-    if std::mem::take(&mut queue.cursor.is_anew) {
+    if std::mem::take(&mut queue.cursor.must_restart) {
         queue.cursor.next = InPage::default();
     }
     let stays = queue.options.non_destructive && queue.cursor.in_memory.messages > 0;
@@ -48,9 +48,9 @@ pub(super) fn leave_in_pages(cx: &mut Context, id: QueueId) {
 }
 
 /// Lets consumers see the messages up to `message`, which the restarted read has reached; `None`: all messages.
-pub(super) fn show_up_to(cx: &mut Context, id: QueueId, message: Option<MessageId>) {
+pub(super) fn reveal_up_to(cx: &mut Context, id: QueueId, message: Option<MessageId>) {
     let queue = cx.state.queues.get_mut(id);
-    let cursor = |queue: &Queue| queue.cursor.read_before.is_some() && !queue.cursor.is_anew;
+    let cursor = |queue: &Queue| queue.cursor.read_before.is_some() && !queue.cursor.must_restart;
     if let Some(queue) = queue.filter(|queue| cursor(queue)) {
         queue.cursor.read_before = message.map(|message| MessageId(message.0 + 1));
         cx.mark_dirty(id);

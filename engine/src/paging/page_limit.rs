@@ -19,12 +19,7 @@ impl PageStore {
     }
 
     /// Checks the limits after a message was added to a page of the address.
-    pub(super) fn check_page_limit(
-        &mut self,
-        cx: &mut Context,
-        id: AddressId,
-        turn: &mut Turn<'_>,
-    ) {
+    pub(super) fn check_page_limit(&mut self, cx: &Context, id: AddressId, turn: &mut Turn<'_>) {
         if self.full.contains(&id) {
             return;
         }
@@ -39,7 +34,7 @@ impl PageStore {
     }
 
     /// Lets addresses that are below their limits page again. Runs at the end of a turn.
-    pub(super) fn release_page_limits(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+    pub(super) fn release_page_limits(&mut self, cx: &Context, turn: &mut Turn<'_>) {
         let full = self.full.iter().copied();
         let free: Vec<AddressId> = full
             .filter(|id| page_limit_reached(cx, *id).is_none())

@@ -15,7 +15,7 @@ use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
 /// The delays before the retries of a failed read.
-const PAUSES: [Duration; 4] = [
+const RETRY_DELAYS: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(250),
     Duration::from_secs(1),
@@ -60,31 +60,31 @@ impl Retries {
 
 /// The queues that wait to read, in order of arrival and without duplicates.
 ///
-/// *Invariant*: `line` and `there` hold the same queues.
+/// *Invariant*: `order` and `members` hold the same queues.
 #[derive(Debug, Default)]
-pub(crate) struct ReadTurns {
-    line: VecDeque<QueueId>,
-    there: BTreeSet<QueueId>,
+pub(crate) struct ReadQueue {
+    order: VecDeque<QueueId>,
+    members: BTreeSet<QueueId>,
 }
 
-impl ReadTurns {
+impl ReadQueue {
     /// Appends a queue, unless it is waiting already.
     pub fn wait(&mut self, queue: QueueId) {
-        if self.there.insert(queue) {
-            self.line.push_back(queue);
+        if self.members.insert(queue) {
+            self.order.push_back(queue);
         }
     }
 
     /// Removes the queue that has waited longest.
     pub fn next(&mut self) -> Option<QueueId> {
-        let queue = self.line.pop_front()?;
-        self.there.remove(&queue);
+        let queue = self.order.pop_front()?;
+        self.members.remove(&queue);
         Some(queue)
     }
 
     /// Whether no queue is waiting.
     pub fn is_empty(&self) -> bool {
-        self.line.is_empty()
+        self.order.is_empty()
     }
 }
 
@@ -93,7 +93,7 @@ impl Depager {
     /// is already in progress or waits for a retry.
     pub(crate) fn request_read(
         &mut self,
-        cx: &mut Context,
+        cx: &Context,
         place: Place,
         length: u64,
         turn: &mut Turn<'_>,
@@ -102,11 +102,8 @@ impl Depager {
         if let Some(read) = self.retries.get_mut(part) {
             return read;
         }
-        let written = cx
-            .state
-            .pages
-            .get(place.page)
-            .map_or(0, |page| page.written);
+        let page = cx.state.pages.get(place.page);
+        let written = page.map_or(0, |page| page.written);
         self.reads.entry(part).or_insert_with(|| {
             turn.storage.ask(Request::Page(PageRequest::Read {
                 page: place.page,
@@ -128,13 +125,13 @@ impl Depager {
     /// Schedules the retry of a failed read. Returns the read if its retries are exhausted or its page is gone.
     pub(crate) fn schedule_retry(
         &mut self,
-        cx: &mut Context,
+        cx: &Context,
         part: Part,
         mut read: Read,
         why: &str,
         turn: &mut Turn<'_>,
     ) -> Option<Read> {
-        let pause = PAUSES.get(read.failures).copied();
+        let pause = RETRY_DELAYS.get(read.failures).copied();
         let page = cx.state.pages.get(part.0);
         let (Some(pause), Some(page)) = (pause, page) else {
             return Some(read);
@@ -176,8 +173,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_comes_first_is_first_and_nobody_stands_in_line_twice() {
-        let mut turns = ReadTurns::default();
+    fn queues_read_in_order_of_arrival_and_wait_only_once() {
+        let mut turns = ReadQueue::default();
         for queue in [3, 1, 3, 2, 1] {
             turns.wait(QueueId(queue));
         }

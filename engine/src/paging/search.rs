@@ -40,7 +40,7 @@ pub(crate) fn forget_left_behind(cx: &mut Context, id: QueueId) {
         }
         let entry = cx.state.take_off(id, message);
         if let Some((queue, entry)) = cx.state.queues.get_mut(id).zip(entry) {
-            queue.look_back(&entry.message, at);
+            queue.rewind_search(&entry.message, at);
         }
     }
 }

@@ -25,16 +25,60 @@ use crate::turn::Turn;
 /// Bytes of a page that are collected in memory before they are written.
 const PIECE: u64 = 64 * 1024;
 /// The most bytes that all pages together may collect in memory.
-const UNWRITTEN: u64 = 4 * 1024 * 1024;
+const UNWRITTEN_MAX: u64 = 4 * 1024 * 1024;
 /// The most bytes in all open pages together. The journal still holds them, so recovery must replay them.
-const UNSEALED: u64 = 32 * 1024 * 1024;
+const UNSEALED_MAX: u64 = 32 * 1024 * 1024;
 /// The backlog of page writes, in bytes, above which the producers of paging addresses are blocked.
-const UNDER_WAY: u64 = 16 * 1024 * 1024;
+const WRITE_BACKLOG_MAX: u64 = 16 * 1024 * 1024;
 
 impl PageStore {
     /// Bytes of pages handed to the disk and not yet written.
-    pub(crate) fn bytes_under_way(&self) -> u64 {
-        self.under_way
+    pub(crate) fn write_backlog(&self) -> u64 {
+        self.write_backlog
+    }
+
+    /// Resumes paging after replay.
+    pub(crate) fn start_paging(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        turn.storage.ask(Request::Page(PageRequest::List));
+        let pages = cx.state.pages.iter();
+        let pages: Vec<_> = pages
+            .map(|(id, page)| (id, page.address, page.stage))
+            .collect();
+        for (id, address, stage) in pages {
+            let Some(address) = cx.state.addresses.get_mut(address) else {
+                continue;
+            };
+            address.paging.active = true;
+            let before = match stage {
+                Stage::Sealed => None,
+                _ => address.paging.open.replace(id),
+            };
+            if stage != Stage::Sealed {
+                self.unwritten.insert(id);
+                self.touched.insert(id);
+            }
+            before
+                .into_iter()
+                .for_each(|before| self.close_page(cx, before));
+            schedule_depage(cx, id);
+        }
+        let of = cx.state.pages.iter().map(|(_, page)| page.address);
+        for address in of.collect::<BTreeSet<_>>() {
+            self.check_page_limit(cx, address, turn);
+        }
+    }
+
+    /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
+    pub(crate) fn delete_unknown(&mut self, cx: &Context, files: &[PageId], turn: &mut Turn<'_>) {
+        for id in files {
+            match cx.state.pages.get(*id) {
+                None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
+                Some(page) if page.stage < Stage::Sealed => {
+                    self.left_over.insert(*id);
+                }
+                Some(_) => {}
+            }
+        }
     }
 
     /// Accounts for a message whose record was appended. Unless `visible`, queues cannot read it before
@@ -77,7 +121,7 @@ impl PageStore {
         if cx.state.pages.has_done() {
             self.delete_done(cx, turn);
         }
-        if !self.pressing.is_empty() {
+        if !self.blocked.is_empty() {
             self.unblock_producers(cx, turn);
         }
         if !self.full.is_empty() {
@@ -93,21 +137,21 @@ impl PageStore {
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let pressed = self.under_way > cx.share_of_memory(16, UNDER_WAY);
+        let is_backlogged = self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX);
         let address = cx.state.addresses.get(id);
-        if let Some(address) = address.filter(|address| pressed && address.paging.active) {
+        if let Some(address) = address.filter(|address| is_backlogged && address.paging.active) {
             let name = address.record.name.clone();
-            self.pressing.insert(name.clone());
+            self.blocked.insert(name.clone());
             turn.events
                 .extend(cx.blocks.begin(from, Block::AddressFull(name)));
         }
     }
 
     fn unblock_producers(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        if self.under_way > cx.share_of_memory(16, UNDER_WAY) / 2 {
+        if self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX) / 2 {
             return;
         }
-        for name in std::mem::take(&mut self.pressing) {
+        for name in std::mem::take(&mut self.blocked) {
             turn.events.extend(cx.blocks.end(&Block::AddressFull(name)));
         }
     }
@@ -115,7 +159,7 @@ impl PageStore {
     /// Writes the oldest pages while too much is in memory. The newest messages may be consumed before they need
     /// writing.
     fn bound_unwritten(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let limit = cx.share_of_memory(16, UNWRITTEN);
+        let limit = cx.share_of_memory(16, UNWRITTEN_MAX);
         if cx.state.pages.unwritten_bytes() <= limit {
             return;
         }
@@ -148,7 +192,7 @@ impl PageStore {
             file.push(kept.index, &kept.record);
         }
         let more = file.collected();
-        self.under_way += more;
+        self.write_backlog += more;
         if closed {
             *self.sealing.entry(id).or_default() += more;
         } else {
@@ -168,7 +212,7 @@ impl PageStore {
 
     /// Closes the largest open pages while the journal holds too many paged messages.
     fn bound_unsealed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let limit = cx.share_of_memory(8, UNSEALED);
+        let limit = cx.share_of_memory(8, UNSEALED_MAX);
         if self.open <= limit {
             return;
         }
@@ -267,27 +311,10 @@ impl PageStore {
 
     /// The disk has written this many bytes to a page file.
     pub(crate) fn page_appended(&mut self, bytes: u64) {
-        self.under_way = self.under_way.saturating_sub(bytes);
+        self.write_backlog = self.write_backlog.saturating_sub(bytes);
     }
 
-    /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
-    pub(crate) fn delete_unknown(
-        &mut self,
-        cx: &mut Context,
-        files: &[PageId],
-        turn: &mut Turn<'_>,
-    ) {
-        for id in files {
-            match cx.state.pages.get(*id) {
-                None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
-                Some(page) if page.stage < Stage::Sealed => {
-                    self.left_over.insert(*id);
-                }
-                Some(_) => {}
-            }
-        }
-    }
-
+    /// Journals a page whose file is synced, so that the journal can drop its messages.
     pub(crate) fn page_sealed(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
         self.forget_file(id);
         let page = cx.state.pages.get(id);
@@ -296,37 +323,6 @@ impl PageStore {
         }
         if let Some(record) = cx.state.page_record(id) {
             cx.commit(None, &[Record::Page(record)], false, turn);
-        }
-    }
-
-    /// Resumes paging after replay.
-    pub(crate) fn start_paging(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        turn.storage.ask(Request::Page(PageRequest::List));
-        let pages = cx.state.pages.iter();
-        let pages: Vec<_> = pages
-            .map(|(id, page)| (id, page.address, page.stage))
-            .collect();
-        for (id, address, stage) in pages {
-            let Some(address) = cx.state.addresses.get_mut(address) else {
-                continue;
-            };
-            address.paging.active = true;
-            let before = match stage {
-                Stage::Sealed => None,
-                _ => address.paging.open.replace(id),
-            };
-            if stage != Stage::Sealed {
-                self.unwritten.insert(id);
-                self.touched.insert(id);
-            }
-            before
-                .into_iter()
-                .for_each(|before| self.close_page(cx, before));
-            schedule_depage(cx, id);
-        }
-        let of = cx.state.pages.iter().map(|(_, page)| page.address);
-        for address in of.collect::<BTreeSet<_>>() {
-            self.check_page_limit(cx, address, turn);
         }
     }
 }

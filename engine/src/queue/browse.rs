@@ -29,12 +29,12 @@ pub(crate) struct Browser {
     /// The remaining credit.
     pub credit: Credit,
     /// The read position in the pages.
-    pub(crate) page: InPage,
+    page: InPage,
     /// The minimum length of the next read, so that it contains a whole message.
-    pub(crate) at_least: u64,
-    pub(crate) busy: bool,
+    at_least: u64,
+    busy: bool,
     /// Whether the client has been notified that the browser is open.
-    pub(crate) active: bool,
+    active: bool,
     selector: Option<Selector>,
     no_local: bool,
     /// Per priority level: every message up to this id has been examined.
@@ -56,8 +56,49 @@ impl Browser {
         }
     }
 
+    /// Lets the browser run, now that its client has been notified.
+    pub(crate) fn activate(&mut self) {
+        self.active = true;
+    }
+
+    /// Whether the browser is queued to run or waits for a page read.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.busy
+    }
+
+    /// Marks the browser as busy if it is active, idle and has credit. Returns whether the caller must queue it.
+    pub(crate) fn schedule(&mut self) -> bool {
+        let can_run = self.active && self.credit.is_left() && !self.busy;
+        self.busy |= can_run;
+        can_run
+    }
+
+    /// Marks the browser as idle after it has run.
+    pub(crate) fn end_run(&mut self) {
+        self.busy = false;
+    }
+
+    /// The read position in the pages.
+    pub(crate) fn position(&self) -> InPage {
+        self.page
+    }
+
+    /// Makes the browser wait for a page read at `place`. Returns the minimum length of that read.
+    pub(crate) fn begin_read(&mut self, place: InPage) -> u64 {
+        self.busy = true;
+        self.page = place;
+        self.at_least
+    }
+
+    /// Ends a page read at `to`. The next one must be `at_least` bytes long.
+    pub(crate) fn end_read(&mut self, to: InPage, at_least: u64) {
+        self.page = to;
+        self.at_least = at_least;
+        self.busy = false;
+    }
+
     /// Marks a message from `origin` as examined, and returns whether the browser is to receive it.
-    pub(crate) fn looks_for(
+    pub(crate) fn examine(
         &mut self,
         message: &Message,
         origin: ConnectionId,
@@ -73,7 +114,7 @@ impl Browser {
     }
 
     /// Charges the browser's credit, and returns the delivery event.
-    pub(crate) fn show(
+    pub(crate) fn deliver(
         &mut self,
         key: ConsumerKey,
         message: Arc<Message>,
@@ -91,13 +132,13 @@ impl Browser {
 }
 
 /// Why a browser stopped reading the messages in memory.
-pub(crate) enum Came {
+pub(crate) enum BrowseEnd {
     /// It has examined all of them.
-    ToTheEnd,
+    EndOfQueue,
     /// It has no credit left.
-    Sated,
+    NoCredit,
     /// It has used up its batch or the turn's budget.
-    SoFar,
+    BudgetSpent,
 }
 
 impl Queue {
@@ -107,28 +148,28 @@ impl Queue {
         key: ConsumerKey,
         wall: u64,
         events: &mut Vec<(ConnectionId, Event)>,
-        looks: &mut usize,
-    ) -> Came {
+        budget: &mut usize,
+    ) -> BrowseEnd {
         let Some(browser) = self.browsers.get_mut(&key) else {
-            return Came::Sated;
+            return BrowseEnd::NoCredit;
         };
         let mut portion = PORTION;
         for level in (0..10).rev() {
             for id in self.ready.after(level, browser.seen[level]) {
                 if !browser.credit.is_left() {
-                    return Came::Sated;
+                    return BrowseEnd::NoCredit;
                 }
-                if portion == 0 || *looks == 0 {
-                    return Came::SoFar;
+                if portion == 0 || *budget == 0 {
+                    return BrowseEnd::BudgetSpent;
                 }
-                (portion, *looks) = (portion - 1, *looks - 1);
+                (portion, *budget) = (portion - 1, *budget - 1);
                 let entry = self.entries.get(&id).expect("ready ids have entries");
-                if browser.looks_for(&entry.message, entry.origin, key.0, wall) {
-                    events.push(browser.show(key, entry.message.clone()));
+                if browser.examine(&entry.message, entry.origin, key.0, wall) {
+                    events.push(browser.deliver(key, entry.message.clone()));
                 }
             }
         }
-        Came::ToTheEnd
+        BrowseEnd::EndOfQueue
     }
 
     /// Delivers the messages before `up_to` that are held behind pages. Returns whether the browser has credit left.
@@ -149,9 +190,9 @@ impl Queue {
             let entry = self.entries.get(id);
             let is_due = |entry: &&Entry| entry.place == Place::Held && entry.scheduled <= wall;
             if let Some(entry) = entry.filter(is_due)
-                && browser.looks_for(&entry.message, entry.origin, key.0, wall)
+                && browser.examine(&entry.message, entry.origin, key.0, wall)
             {
-                events.push(browser.show(key, entry.message.clone()));
+                events.push(browser.deliver(key, entry.message.clone()));
             }
         }
         browser.credit.is_left()

@@ -60,7 +60,7 @@ pub struct Consumer {
     /// The time of the last acknowledgement, ms since 1970; 0 = never.
     pub(crate) last_acknowledged: u64,
     /// How many messages it had settled at the previous slow consumer check.
-    pub(super) judged: Option<u64>,
+    pub(super) settled_at_check: Option<u64>,
     /// Per priority level: every message up to this id was examined and skipped, or is in `returned`.
     pub(crate) scanned: [MessageId; 10],
     /// How far the pages have been searched for matching messages.
@@ -100,7 +100,7 @@ impl Consumer {
             acknowledged: 0,
             last_delivered: 0,
             last_acknowledged: 0,
-            judged: None,
+            settled_at_check: None,
             scanned: Default::default(),
             returned: BTreeSet::new(),
             declined: BTreeSet::new(),
@@ -109,7 +109,7 @@ impl Consumer {
     }
 
     /// Whether the consumer can take a delivery now.
-    pub fn is_hungry(&self) -> bool {
+    pub fn can_receive(&self) -> bool {
         self.active && !self.stalled && !self.stopped && self.credit.is_left()
     }
 
@@ -155,8 +155,19 @@ impl Queue {
         let given = consumer.unsettled.message(delivery);
         if let Some(entry) = given.and_then(|id| self.entries.get(&id)) {
             consumer.decline(&entry.message);
-            self.choosy.insert(key);
+            self.scanning.insert(key);
         }
+    }
+
+    /// Stops or starts a consumer. Returns whether it is on this queue and belongs to `session`.
+    pub(crate) fn stop(&mut self, key: ConsumerKey, session: SessionId, stopped: bool) -> bool {
+        let consumer = self.consumers.get_mut(&key);
+        let Some(consumer) = consumer.filter(|consumer| consumer.session == session) else {
+            return false;
+        };
+        consumer.stopped = stopped;
+        self.consumer_changed(key);
+        true
     }
 
     /// The session that a consumer or browser belongs to.

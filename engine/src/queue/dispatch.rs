@@ -14,9 +14,9 @@ use crate::consumer_key::ConsumerKey;
 use crate::storage::record::Record;
 
 /// The most deliveries in one round of dispatch.
-const GIVEN: usize = 2_048;
+const DELIVERIES_MAX: usize = 2_048;
 /// The most messages and consumers that one round may examine.
-const LOOKS: usize = 16_384;
+const SCAN_BUDGET: usize = 16_384;
 
 /// A delivery to a persistent MQTT session, which may have to wait at the gate.
 #[derive(Debug)]
@@ -56,8 +56,8 @@ impl Queue {
         events: &mut Vec<(ConnectionId, Event)>,
     ) -> Dispatched {
         let mut dispatched = Dispatched::default();
-        if !self.is_still() || self.may_go_on() {
-            self.hand_out(wall, unsettled_max, sessions, events, &mut dispatched);
+        if !self.is_suspended() || self.try_end_dispatch_delay() {
+            self.deliver_ready(wall, unsettled_max, sessions, events, &mut dispatched);
         }
         let may_lose = self.values.is_some() || self.options.ring_size.is_some();
         if may_lose && !dispatched.unfinished {
@@ -67,7 +67,7 @@ impl Queue {
         dispatched
     }
 
-    fn hand_out(
+    fn deliver_ready(
         &mut self,
         wall: u64,
         unsettled_max: usize,
@@ -75,13 +75,13 @@ impl Queue {
         events: &mut Vec<(ConnectionId, Event)>,
         dispatched: &mut Dispatched,
     ) {
-        let mut looks = LOOKS;
-        for _ in 0..GIVEN {
+        let mut budget = SCAN_BUDGET;
+        for _ in 0..DELIVERIES_MAX {
             if self.ready.is_empty() && self.cursor.ahead.is_empty() {
                 return;
             }
-            let Some((key, id)) = self.next_pair(unsettled_max, &mut looks) else {
-                dispatched.unfinished = looks == 0;
+            let Some((key, id)) = self.next_pair(unsettled_max, &mut budget) else {
+                dispatched.unfinished = budget == 0;
                 return;
             };
             let entry = self.entries.get(&id).expect("ready ids have entries");
@@ -95,7 +95,7 @@ impl Queue {
                 dispatched.expired.push(id);
                 continue;
             }
-            self.give(key, id, wall, sessions, events, dispatched);
+            self.deliver(key, id, wall, sessions, events, dispatched);
         }
         dispatched.unfinished = true;
     }
@@ -103,44 +103,56 @@ impl Queue {
     /// Adds a consumer, and rebalances the groups if so configured.
     pub(crate) fn add_consumer(&mut self, key: ConsumerKey, consumer: Consumer) {
         self.rebalance();
-        if !consumer.takes_all() || self.is_looked_through() {
-            self.choosy.insert(key);
+        if !consumer.takes_all() || self.is_scanned_by_all() {
+            self.scanning.insert(key);
         }
         self.consumers.insert(key, consumer);
-        self.changed(key);
+        self.consumer_changed(key);
     }
 
     /// Removes a consumer, and frees its groups and its exclusive status.
     pub(crate) fn remove_consumer(&mut self, key: ConsumerKey) -> Option<Consumer> {
         let consumer = self.consumers.remove(&key)?;
-        self.choosy.remove(&key);
+        self.scanning.remove(&key);
         self.cursor.ahead.leave(key);
-        self.list(key, consumer.priority, false);
+        self.set_available(key, consumer.priority, false);
         self.exclusive = self.exclusive.filter(|exclusive| *exclusive != key);
         self.free_groups(key);
         if self.consumers.is_empty() {
-            self.disband();
+            self.delay_after_last_consumer();
         }
         Some(consumer)
     }
 
+    /// Removes all consumers of a deleted queue, without settling their deliveries.
+    pub(crate) fn clear_consumers(&mut self) {
+        self.consumers.clear();
+        self.available.clear();
+        self.scanning.clear();
+    }
+
+    /// Whether a consumer could take a delivery and no message is ready.
+    pub(crate) fn is_starved(&self) -> bool {
+        !self.available.is_empty() && self.ready.is_empty()
+    }
+
     /// Updates the index of available consumers after a change to this one's credit or state.
-    pub(crate) fn changed(&mut self, key: ConsumerKey) {
+    pub(crate) fn consumer_changed(&mut self, key: ConsumerKey) {
         if let Some(consumer) = self.consumers.get(&key) {
-            let (priority, hungry) = (consumer.priority, consumer.is_hungry());
-            self.list(key, priority, hungry);
+            let (priority, available) = (consumer.priority, consumer.can_receive());
+            self.set_available(key, priority, available);
         }
     }
 
-    fn list(&mut self, key: ConsumerKey, priority: i8, hungry: bool) {
-        let keys = self.hungry.entry(priority).or_default();
-        if hungry {
+    fn set_available(&mut self, key: ConsumerKey, priority: i8, available: bool) {
+        let keys = self.available.entry(priority).or_default();
+        if available {
             keys.insert(key);
         } else {
             keys.remove(&key);
         }
         if keys.is_empty() {
-            self.hungry.remove(&priority);
+            self.available.remove(&priority);
         }
     }
 
@@ -148,19 +160,19 @@ impl Queue {
     fn next_pair(
         &mut self,
         unsettled_max: usize,
-        looks: &mut usize,
+        budget: &mut usize,
     ) -> Option<(ConsumerKey, MessageId)> {
         if let Some(key) = self.exclusive {
-            return self.next_of_exclusive(key, unsettled_max, looks);
+            return self.next_of_exclusive(key, unsettled_max, budget);
         }
         let mut below = None;
-        while *looks > 0 {
+        while *budget > 0 {
             let lower = match below {
-                None => self.hungry.last_key_value(),
-                Some(priority) => self.hungry.range(..priority).next_back(),
+                None => self.available.last_key_value(),
+                Some(priority) => self.available.range(..priority).next_back(),
             };
             let priority = *lower?.0;
-            if let Some(pair) = self.next_of(priority, unsettled_max, looks) {
+            if let Some(pair) = self.next_of(priority, unsettled_max, budget) {
                 return Some(pair);
             }
             below = Some(priority);
@@ -173,18 +185,18 @@ impl Queue {
         &mut self,
         priority: i8,
         unsettled_max: usize,
-        looks: &mut usize,
+        budget: &mut usize,
     ) -> Option<(ConsumerKey, MessageId)> {
-        let keys = self.hungry.get(&priority)?;
+        let keys = self.available.get(&priority)?;
         if let (Some(&key), 1) = (keys.first(), keys.len()) {
             // The common case: a single consumer needs no round robin.
-            return Some((key, self.next_with_room(key, unsettled_max, looks)?));
+            return Some((key, self.next_within_limit(key, unsettled_max, budget)?));
         }
         let last = self.last_served;
         let mut at = last;
         let mut round = last.is_none();
-        while *looks > 0 {
-            let keys = self.hungry.get(&priority)?;
+        while *budget > 0 {
+            let keys = self.available.get(&priority)?;
             let after = at.map_or(Bound::Unbounded, Bound::Excluded);
             let Some(&key) = keys.range((after, Bound::Unbounded)).next() else {
                 if round {
@@ -197,7 +209,7 @@ impl Queue {
                 return None;
             }
             at = Some(key);
-            if let Some(id) = self.next_with_room(key, unsettled_max, looks) {
+            if let Some(id) = self.next_within_limit(key, unsettled_max, budget) {
                 return Some((key, id));
             }
         }
@@ -205,52 +217,57 @@ impl Queue {
     }
 
     /// The consumer's next message, unless it has reached the limit of unsettled deliveries.
-    fn next_with_room(
+    fn next_within_limit(
         &mut self,
         key: ConsumerKey,
         unsettled_max: usize,
-        looks: &mut usize,
+        budget: &mut usize,
     ) -> Option<MessageId> {
-        *looks -= 1;
+        *budget -= 1;
         let is_full = self.consumers[&key].unsettled.len() >= unsettled_max;
         match is_full {
             true => None,
-            false => self.next_for(key, looks),
+            false => self.next_for(key, budget),
         }
     }
 
     /// The consumer's next message. Records how far it has scanned, so that no message is examined twice.
-    pub(super) fn next_for(&mut self, key: ConsumerKey, looks: &mut usize) -> Option<MessageId> {
-        let looks_through = self.is_looked_through();
+    pub(super) fn next_for(&mut self, key: ConsumerKey, budget: &mut usize) -> Option<MessageId> {
+        let scans = self.is_scanned_by_all();
         let consumer = self.consumers.get_mut(&key)?;
-        if !looks_through && consumer.takes_all() {
+        if !scans && consumer.takes_all() {
             return self.ready.first();
         }
-        let mut seen = Seen {
+        let mut scan = Scan {
             scanned: consumer.scanned,
             returned: std::mem::take(&mut consumer.returned),
-            has_passed: false,
+            has_skipped: false,
         };
-        let next = self.look(key, &mut seen, looks);
+        let next = self.scan_ready(key, &mut scan, budget);
         if let Some(consumer) = self.consumers.get_mut(&key) {
-            consumer.scanned = seen.scanned;
-            consumer.returned = seen.returned;
+            consumer.scanned = scan.scanned;
+            consumer.returned = scan.returned;
         }
-        for (max, scanned) in self.scanned_max.iter_mut().zip(seen.scanned) {
+        for (max, scanned) in self.scanned_max.iter_mut().zip(scan.scanned) {
             *max = scanned.max(*max);
         }
         if let Some(groups) = &mut self.groups {
-            groups.has_passed |= seen.has_passed;
+            groups.has_skipped |= scan.has_skipped;
         }
         next
     }
 
-    fn look(&self, key: ConsumerKey, seen: &mut Seen, looks: &mut usize) -> Option<MessageId> {
+    fn scan_ready(
+        &self,
+        key: ConsumerKey,
+        scan: &mut Scan,
+        budget: &mut usize,
+    ) -> Option<MessageId> {
         let consumer = self.consumers.get(&key)?;
         for level in (0..10u8).rev() {
-            let returned = self.returned_to(key, 9 - level, seen);
+            let returned = self.returned_to(key, 9 - level, scan);
             let level = usize::from(level);
-            let scanned = &mut seen.scanned[level];
+            let scanned = &mut scan.scanned[level];
             if returned.is_some_and(|id| id <= *scanned) {
                 return returned;
             }
@@ -261,16 +278,16 @@ impl Queue {
             let unseen = self.ready.after(level, *scanned);
             for id in unseen.take_while(|id| *id < before) {
                 let entry = self.entries.get(&id).expect("ready ids have entries");
-                let takes = *looks > 0 && consumer.takes(&entry.message, entry.origin, key.0);
-                if *looks == 0 || takes && self.has_group(key, entry) {
+                let takes = *budget > 0 && consumer.takes(&entry.message, entry.origin, key.0);
+                if *budget == 0 || takes && self.has_group(key, entry) {
                     found = Some(id);
                     break;
                 }
-                seen.has_passed |= takes;
-                *looks -= 1;
+                scan.has_skipped |= takes;
+                *budget -= 1;
                 *scanned = id;
             }
-            if *looks == 0 {
+            if *budget == 0 {
                 return None;
             }
             if found.is_some() || returned.is_some() {
@@ -281,27 +298,27 @@ impl Queue {
     }
 
     /// The first available message of a rank that the consumer's scan has passed. Forgets the entries before it.
-    fn returned_to(&self, key: ConsumerKey, rank: u8, seen: &mut Seen) -> Option<MessageId> {
+    fn returned_to(&self, key: ConsumerKey, rank: u8, scan: &mut Scan) -> Option<MessageId> {
         let of_rank = (rank, MessageId(0))..=(rank, MessageId(u64::MAX));
-        while let Some(&(_, id)) = seen.returned.range(of_rank.clone()).next() {
-            let entry = self.entries.get(&id).filter(|entry| is_there(entry));
+        while let Some(&(_, id)) = scan.returned.range(of_rank.clone()).next() {
+            let entry = self.entries.get(&id).filter(|entry| is_deliverable(entry));
             if entry.is_some_and(|entry| self.has_group(key, entry)) {
                 return Some(id);
             }
-            seen.has_passed |= entry.is_some();
-            seen.returned.remove(&(rank, id));
+            scan.has_skipped |= entry.is_some();
+            scan.returned.remove(&(rank, id));
         }
         None
     }
 
     /// Offers a message that has become ready to the consumers whose scan has passed it.
-    pub(super) fn look_again(&mut self, id: MessageId, priority: u8) {
+    pub(super) fn offer_to_scanners(&mut self, id: MessageId, priority: u8) {
         let level = usize::from(priority.min(9));
         if id > self.scanned_max[level] {
             return;
         }
         let mut past = Vec::new();
-        for key in &self.choosy {
+        for key in &self.scanning {
             let scanned = self.consumers.get(key).map(|of| of.scanned[level]);
             if scanned.is_some_and(|scanned| scanned >= id) {
                 past.push(*key);
@@ -315,11 +332,11 @@ impl Queue {
         let Some(entry) = self.entries.get(&id) else {
             return;
         };
-        let looks_through = self.is_looked_through();
+        let scans = self.is_scanned_by_all();
         let Some(consumer) = self.consumers.get_mut(&key) else {
             return;
         };
-        let takes_first = consumer.takes_all() && !looks_through;
+        let takes_first = consumer.takes_all() && !scans;
         if takes_first || !consumer.takes(&entry.message, entry.origin, key.0) {
             return;
         }
@@ -330,19 +347,19 @@ impl Queue {
             let entries = &self.entries;
             consumer
                 .returned
-                .retain(|(_, id)| entries.get(id).is_some_and(is_there));
+                .retain(|(_, id)| entries.get(id).is_some_and(is_deliverable));
         }
     }
 }
 
 /// A consumer's scan position, taken out of the consumer during the scan.
-struct Seen {
+struct Scan {
     scanned: [MessageId; 10],
     returned: BTreeSet<(u8, MessageId)>,
     /// Whether the scan skipped a message of another consumer's group.
-    has_passed: bool,
+    has_skipped: bool,
 }
 
-fn is_there(entry: &super::Entry) -> bool {
+fn is_deliverable(entry: &super::Entry) -> bool {
     matches!(entry.place, Place::Ready | Place::Ahead)
 }

@@ -19,53 +19,53 @@ impl Queue {
     pub(crate) fn next_scheduled(&self) -> Option<u64> {
         let in_memory = self.scheduled.first().map(|(at, _)| *at);
         let times = in_memory.into_iter().chain(self.cursor.next_due());
-        times.chain(self.muster.until).min()
+        times.chain(self.dispatch_delay.until).min()
     }
 
     /// Starts the `delay-before-dispatch` timer if the consumer that was just added is the first.
-    pub(crate) fn await_others(&mut self, wall: u64) {
+    pub(crate) fn start_dispatch_delay(&mut self, wall: u64) {
         if let Some(delay) = self.options.delay_before_dispatch
-            && self.pauses.muster
-            && self.muster.until.is_none()
-            && !self.muster.is_over
+            && self.pauses.dispatch_delay
+            && self.dispatch_delay.until.is_none()
+            && !self.dispatch_delay.is_over
         {
             let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-            self.muster.until = Some(wall.saturating_add(delay));
+            self.dispatch_delay.until = Some(wall.saturating_add(delay));
         }
     }
 
     /// Suspends dispatch until there are enough consumers and none has an unsettled delivery.
-    pub(super) fn muster_anew(&mut self) {
-        self.pauses.muster = true;
-        self.muster = DispatchDelay::default();
+    pub(super) fn restart_dispatch_delay(&mut self) {
+        self.pauses.dispatch_delay = true;
+        self.dispatch_delay = DispatchDelay::default();
     }
 
     /// Delays dispatch again after the last consumer has closed.
-    pub(super) fn disband(&mut self) {
+    pub(super) fn delay_after_last_consumer(&mut self) {
         if self.options.consumers_before_dispatch > 0 {
-            self.muster_anew();
+            self.restart_dispatch_delay();
         }
     }
 
     /// Stops the timer if it has expired.
-    pub(super) fn end_muster(&mut self, wall: u64) {
-        if self.muster.until.is_some_and(|until| until <= wall) {
-            self.muster.until = None;
-            self.muster.is_over = true;
+    pub(super) fn expire_dispatch_delay(&mut self, wall: u64) {
+        if self.dispatch_delay.until.is_some_and(|until| until <= wall) {
+            self.dispatch_delay.until = None;
+            self.dispatch_delay.is_over = true;
         }
     }
 
     /// Ends the delay if its conditions are met, and returns whether the queue may dispatch.
-    pub(super) fn may_go_on(&mut self) -> bool {
-        if self.pauses.muster {
+    pub(super) fn try_end_dispatch_delay(&mut self) -> bool {
+        if self.pauses.dispatch_delay {
             let enough = self.consumers.len() >= self.options.consumers_before_dispatch as usize;
             let mut consumers = self.consumers.values();
             let is_settled = consumers.all(|consumer| consumer.unsettled.is_empty());
-            if is_settled && (enough || self.muster.is_over) {
-                self.pauses.muster = false;
-                self.muster = DispatchDelay::default();
+            if is_settled && (enough || self.dispatch_delay.is_over) {
+                self.pauses.dispatch_delay = false;
+                self.dispatch_delay = DispatchDelay::default();
             }
         }
-        !self.is_still()
+        !self.is_suspended()
     }
 }

@@ -17,13 +17,13 @@ impl Queue {
         &mut self,
         key: ConsumerKey,
         unsettled_max: usize,
-        looks: &mut usize,
+        budget: &mut usize,
     ) -> Option<(ConsumerKey, MessageId)> {
         let consumer = self.consumers.get(&key)?;
-        if !consumer.is_hungry() || consumer.unsettled.len() >= unsettled_max {
+        if !consumer.can_receive() || consumer.unsettled.len() >= unsettled_max {
             return None;
         }
-        Some((key, self.next_for(key, looks)?))
+        Some((key, self.next_for(key, budget)?))
     }
 
     /// Whether this consumer may receive messages: no other consumer is the exclusive one.

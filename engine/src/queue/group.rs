@@ -33,7 +33,7 @@ pub struct Groups {
     /// The owners of the hash buckets.
     buckets: BTreeMap<u32, ConsumerKey>,
     /// Whether a consumer has skipped a message of another consumer's group.
-    pub(super) has_passed: bool,
+    pub(super) has_skipped: bool,
 }
 
 impl Groups {
@@ -69,7 +69,7 @@ impl Groups {
         }
     }
 
-    pub(crate) fn close(&mut self, group: &str, buckets: Option<u32>) {
+    fn close(&mut self, group: &str, buckets: Option<u32>) {
         if self.named.remove(group).is_none() {
             self.buckets.remove(&bucket(group, buckets));
         }
@@ -123,7 +123,7 @@ impl Queue {
             && self.options.group_buckets != Some(0);
         if matter && group_of(message).is_some() {
             self.groups = Some(Box::default());
-            self.choosy.extend(self.consumers.keys());
+            self.scanning.extend(self.consumers.keys());
         }
     }
 
@@ -162,8 +162,8 @@ impl Queue {
         let group = group_of(&message)?;
         if closes(&message) {
             groups.close(&group, buckets);
-            if groups.has_passed {
-                self.look_back_to(id);
+            if groups.has_skipped {
+                self.rewind_scans(id);
             }
             return None;
         }
@@ -192,16 +192,24 @@ impl Queue {
             return;
         }
         if self.options.group_rebalance_pause_dispatch {
-            self.muster_anew();
+            self.restart_dispatch_delay();
         }
         self.reset_groups();
+    }
+
+    /// Clears the assignment of one group.
+    pub(crate) fn reset_group(&mut self, group: &str) {
+        if let Some(groups) = &mut self.groups {
+            groups.close(group, self.options.group_buckets);
+            self.rewind_scans(MessageId(0));
+        }
     }
 
     /// Clears all group assignments.
     pub(crate) fn reset_groups(&mut self) {
         if self.groups.is_some() {
             self.groups = Some(Box::default());
-            self.look_back_to(MessageId(0));
+            self.rewind_scans(MessageId(0));
         }
     }
 
@@ -211,13 +219,13 @@ impl Queue {
             return;
         };
         groups.leave(consumer);
-        if std::mem::take(&mut groups.has_passed) {
-            self.look_back_to(MessageId(0));
+        if std::mem::take(&mut groups.has_skipped) {
+            self.rewind_scans(MessageId(0));
         }
     }
 
     /// Makes all consumers scan again from the message after `id`.
-    pub(crate) fn look_back_to(&mut self, id: MessageId) {
+    fn rewind_scans(&mut self, id: MessageId) {
         for consumer in self.consumers.values_mut() {
             for scanned in &mut consumer.scanned {
                 *scanned = id.min(*scanned);

@@ -47,16 +47,16 @@ impl Queue {
             );
         }
         for (key, consumer) in &self.consumers {
-            let listed = self.hungry.get(&consumer.priority);
+            let listed = self.available.get(&consumer.priority);
             assert!(
-                !consumer.is_hungry() || listed.is_some_and(|keys| keys.contains(key)),
-                "{}: a hungry consumer is not listed",
+                !consumer.can_receive() || listed.is_some_and(|keys| keys.contains(key)),
+                "{}: an available consumer is not indexed",
                 self.name()
             );
             let scanned = consumer.scanned.iter().zip(&self.scanned_max);
             assert!(
                 scanned.into_iter().all(|(one, max)| one <= max),
-                "{}: a consumer has looked further than any",
+                "{}: a consumer has scanned past scanned_max",
                 self.name()
             );
         }
@@ -67,7 +67,7 @@ impl Queue {
                 paged.map(|e| e.message.size()).sum()
             ),
             (self.cursor.in_memory.messages, self.cursor.in_memory.bytes),
-            "{}: what came from pages",
+            "{}: depaged messages",
             self.name()
         );
         self.check_ahead();

@@ -19,7 +19,7 @@ use super::{Place, Queue};
 ///
 /// *Invariant*: every id here is on the queue.
 #[derive(Debug, Default)]
-pub(super) struct Values {
+pub(super) struct LastValues {
     newest: BTreeMap<Arc<str>, MessageId>,
     /// Replaced messages, which are removed unless a consumer takes them first.
     replaced: BTreeSet<MessageId>,

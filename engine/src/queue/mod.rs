@@ -1,26 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A queue: its messages, the delivery state of each, and its consumers.
 
-mod ahead;
 pub(crate) mod browse;
 pub mod consumer;
-mod credit;
+mod deliver;
 pub(crate) mod depage_limit;
+mod direct_delivery;
 pub mod dispatch;
 mod dispatch_delay;
 mod exclusive;
-mod give;
 pub mod group;
-mod hand_over;
 mod invariants;
 mod last_value;
-mod line_up;
+pub(crate) mod listing;
 mod non_destructive;
-pub(crate) mod overview;
 pub mod page_cursor;
 pub(crate) mod pause;
 mod purge;
+mod read_ahead;
 pub mod ready;
+mod replay;
 mod reserved;
 mod resume;
 mod ring;
@@ -44,11 +43,11 @@ use browse::Browser;
 use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
 use group::Groups;
-use last_value::Values;
+use last_value::LastValues;
 use page_cursor::PageCursor;
 use pause::Pauses;
 use ready::Ready;
-use slow_consumer::Pace;
+use slow_consumer::LastCheck;
 use tally::Tally;
 
 #[doc(hidden)]
@@ -133,31 +132,31 @@ pub struct Queue {
     /// The read position in the address's pages.
     pub cursor: PageCursor,
     pub(crate) pauses: Pauses,
-    muster: DispatchDelay,
+    dispatch_delay: DispatchDelay,
     /// The consumer of an exclusive queue.
     exclusive: Option<ConsumerKey>,
-    pub(crate) groups: Option<Box<Groups>>,
-    values: Option<Box<Values>>,
+    groups: Option<Box<Groups>>,
+    values: Option<Box<LastValues>>,
     /// The length that a ring queue may keep: its length when it was last trimmed.
     ring_len: usize,
-    pub(crate) pace: Option<Pace>,
+    last_slow_check: Option<LastCheck>,
     pub(crate) consumers: BTreeMap<ConsumerKey, Consumer>,
     /// The number of termini whose links are attached or may resume.
     pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
     /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
     /// [`Queue::consumer_changed`].
-    pub(crate) hungry: BTreeMap<i8, BTreeSet<ConsumerKey>>,
+    available: BTreeMap<i8, BTreeSet<ConsumerKey>>,
     /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
     /// queue.
-    pub(crate) choosy: BTreeSet<ConsumerKey>,
+    scanning: BTreeSet<ConsumerKey>,
     /// Per priority level: no consumer has scanned past this id.
     scanned_max: [MessageId; 10],
     last_served: Option<ConsumerKey>,
-    pub(crate) entries: MessageMap<Entry>,
-    pub(crate) ready: Ready,
+    entries: MessageMap<Entry>,
+    ready: Ready,
     /// Scheduled messages, collected during replay.
-    asleep: Vec<MessageId>,
+    scheduled_in_replay: Vec<MessageId>,
     expiring: BTreeSet<(u64, MessageId)>,
     scheduled: BTreeSet<(u64, MessageId)>,
     /// All messages in memory.
@@ -166,7 +165,7 @@ pub struct Queue {
     pub delivering: Tally,
     /// The scheduled messages.
     pub waiting: Tally,
-    pub(crate) ready_bytes: u64,
+    ready_bytes: u64,
 }
 
 impl Queue {
@@ -193,22 +192,22 @@ impl Queue {
             alarm: None,
             cursor: PageCursor::default(),
             pauses: Pauses::default(),
-            muster: DispatchDelay::default(),
+            dispatch_delay: DispatchDelay::default(),
             exclusive: None,
             groups: None,
             values: None,
             ring_len: 0,
-            pace: None,
+            last_slow_check: None,
             consumers: BTreeMap::new(),
             sources: 0,
             browsers: BTreeMap::new(),
-            hungry: BTreeMap::new(),
-            choosy: BTreeSet::new(),
+            available: BTreeMap::new(),
+            scanning: BTreeSet::new(),
             scanned_max: Default::default(),
             last_served: None,
             entries: MessageMap::default(),
             ready: Ready::default(),
-            asleep: Vec::new(),
+            scheduled_in_replay: Vec::new(),
             expiring: BTreeSet::new(),
             scheduled: BTreeSet::new(),
             held: Tally::default(),
@@ -217,7 +216,7 @@ impl Queue {
             ready_bytes: 0,
             record,
         };
-        queue.begin();
+        queue.apply_options();
         queue
     }
 
@@ -246,21 +245,21 @@ impl Queue {
             self.filter = parsed.unwrap_or(None);
         }
         self.record = record;
-        self.begin();
+        self.apply_options();
     }
 
     /// Adapts the dispatch state to new options.
-    fn begin(&mut self) {
+    fn apply_options(&mut self) {
         if self.consumers.is_empty() {
-            self.pauses.muster = self.options.consumers_before_dispatch > 0;
+            self.pauses.dispatch_delay = self.options.consumers_before_dispatch > 0;
         }
         self.exclusive = self.exclusive.filter(|_| self.options.exclusive);
         let by_message = !self.options.exclusive && !self.options.non_destructive;
         if !by_message || self.options.group_buckets == Some(0) {
             self.groups = None;
         }
-        if self.is_looked_through() {
-            self.choosy.extend(self.consumers.keys());
+        if self.is_scanned_by_all() {
+            self.scanning.extend(self.consumers.keys());
         }
         match self.options.last_value {
             true if self.values.is_none() => self.values = Some(Box::default()),
@@ -270,7 +269,7 @@ impl Queue {
     }
 
     /// Makes a message ready for all consumers.
-    fn offer_to_all(&mut self, id: MessageId) {
+    fn make_ready(&mut self, id: MessageId) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -281,7 +280,7 @@ impl Queue {
         self.ready_bytes += entry.message.size();
         // Consumers that have scanned past a message which is depaged again have already received it.
         if !(self.options.non_destructive && is_from_page) {
-            self.look_again(id, priority);
+            self.offer_to_scanners(id, priority);
         }
         if self.values.is_some() {
             self.track_value(id);
@@ -333,6 +332,11 @@ impl Queue {
         self.ready.len()
     }
 
+    /// The size of the ready messages, in bytes.
+    pub(crate) fn ready_bytes(&self) -> u64 {
+        self.ready_bytes
+    }
+
     /// The size of the messages in memory, in bytes.
     pub fn bytes(&self) -> u64 {
         self.held.all.bytes
@@ -341,6 +345,10 @@ impl Queue {
     /// The entry of a message.
     pub fn entry(&self, id: MessageId) -> Option<&Entry> {
         self.entries.get(&id)
+    }
+
+    pub(crate) fn entry_mut(&mut self, id: MessageId) -> Option<&mut Entry> {
+        self.entries.get_mut(&id)
     }
 
     /// Every message on it, in no order.
@@ -391,7 +399,7 @@ impl Queue {
         if self.values.is_some() {
             self.forget_value(&entry.message);
         }
-        self.leave(entry.place, &entry.message, entry.scheduled);
+        self.leave_place(entry.place, &entry.message, entry.scheduled);
         if entry.message.expiration != 0 {
             self.expiring.remove(&(entry.message.expiration, id));
         }
@@ -402,10 +410,6 @@ impl Queue {
             self.cursor.ahead.remove(place);
         }
         Some(entry)
-    }
-
-    pub(crate) fn entry_mut(&mut self, id: MessageId) -> Option<&mut Entry> {
-        self.entries.get_mut(&id)
     }
 
     /// Makes a held or scheduled message ready, or schedules it and returns its delivery time.
@@ -433,13 +437,13 @@ impl Queue {
             self.offer_ahead(id, place);
             return None;
         }
-        self.offer_to_all(id);
+        self.make_ready(id);
         None
     }
 
     /// Releases at most `limit` scheduled messages that are due.
     pub(crate) fn release_due(&mut self, wall: u64, limit: usize) {
-        self.end_muster(wall);
+        self.expire_dispatch_delay(wall);
         let due = self.scheduled.range(..=(wall, MessageId(u64::MAX)));
         let due: Vec<MessageId> = due.map(|(_, id)| *id).take(limit).collect();
         for id in due {
@@ -452,12 +456,12 @@ impl Queue {
         if let Some(entry) = self.entries.get_mut(&id) {
             let place = std::mem::replace(&mut entry.place, Place::Held);
             let (message, scheduled) = (entry.message.clone(), entry.scheduled);
-            self.leave(place, &message, scheduled);
+            self.leave_place(place, &message, scheduled);
         }
     }
 
     /// Removes a message from the index and tally of its former state.
-    fn leave(&mut self, place: Place, message: &Message, scheduled: u64) {
+    fn leave_place(&mut self, place: Place, message: &Message, scheduled: u64) {
         match place {
             Place::Ready => {
                 self.ready.remove(message.priority, message.id);

@@ -14,12 +14,12 @@ use crate::consumer_key::ConsumerKey;
 
 impl Queue {
     /// Whether every consumer scans the queue, even one without a filter.
-    pub(super) fn is_looked_through(&self) -> bool {
+    pub(super) fn is_scanned_by_all(&self) -> bool {
         self.groups.is_some() || self.options.non_destructive
     }
 
     /// Moves a consumer's scan past a message that it has received and that stays on the queue.
-    pub(super) fn pass_by(&mut self, key: ConsumerKey, id: MessageId) {
+    pub(super) fn scan_past(&mut self, key: ConsumerKey, id: MessageId) {
         let Some(entry) = self.entries.get(&id) else {
             return;
         };

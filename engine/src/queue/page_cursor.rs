@@ -8,8 +8,8 @@ use hind_model::message::Message;
 use hind_model::time::Instant;
 
 use super::Queue;
-use super::ahead::Ahead;
 use super::depage_limit::Window;
+use super::read_ahead::ReadAhead;
 use super::reserved::Reserved;
 use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
@@ -52,7 +52,7 @@ pub struct PageCursor {
     /// The position of the read for due messages.
     pub due: Place,
     /// Whether the sequential read must restart, for a new consumer of a non-destructive queue.
-    pub(crate) is_anew: bool,
+    pub(crate) must_restart: bool,
     /// During that restart: consumers do not see this message or later ones.
     pub(crate) read_before: Option<MessageId>,
     /// The read in progress.
@@ -60,7 +60,7 @@ pub struct PageCursor {
     /// The depaged messages in memory.
     pub in_memory: Ledger,
     /// The depaged messages that `next` has not reached.
-    pub ahead: Ahead,
+    pub ahead: ReadAhead,
     /// The depaged messages that are reserved for disconnected clients.
     pub reserved: Reserved,
     /// Pages in which messages were left, with the earliest time at which one is due, ms since 1970.
@@ -70,7 +70,7 @@ pub struct PageCursor {
     /// Unpaged messages from before a restart that are newer than paged ones. They are held until those are read.
     pub after: BTreeSet<MessageId>,
     /// When it was last logged that depaging waits for acknowledgements.
-    pub(crate) held_said: Option<Instant>,
+    pub(crate) held_warned: Option<Instant>,
     /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
 }
@@ -91,7 +91,7 @@ impl PageCursor {
     }
 
     /// Lets the expiry scan examine a page again, because it may have changed since the last scan.
-    pub(crate) fn look_anew(&mut self, page: PageId) {
+    pub(crate) fn rescan_for_expiry(&mut self, page: PageId) {
         if self.behind.get(&page) == Some(&u64::MAX) {
             self.behind.remove(&page);
         }
@@ -131,21 +131,21 @@ impl Queue {
     }
 
     /// Moves the searching consumers at or before `from` to `to`. No message lies between the two.
-    pub(crate) fn look_on(&mut self, from: Place, to: Place, window: Window) {
-        self.move_on(|searched| searched <= from, to, window);
+    pub(crate) fn skip_search_to(&mut self, from: Place, to: Place, window: Window) {
+        self.move_searches(|searched| searched <= from, to, window);
     }
 
     /// A consumer that is searching at `place` and accepts this message from `origin`.
-    pub(crate) fn seeker(
+    pub(crate) fn searching_consumer(
         &self,
         message: &Message,
         origin: ConnectionId,
         place: Place,
         window: Window,
     ) -> Option<ConsumerKey> {
-        let hungry = self.hungry.values().flatten().copied();
-        let hungry = hungry.filter(|key| self.is_served(key));
-        let mut seekers = hungry.filter(|key| {
+        let available = self.available.values().flatten().copied();
+        let available = available.filter(|key| self.is_served(key));
+        let mut searching = available.filter(|key| {
             self.consumers.get(key).is_some_and(|consumer| {
                 !consumer.takes_all()
                     && consumer.searched == place
@@ -153,29 +153,34 @@ impl Queue {
                     && self.may_search(*key, window)
             })
         });
-        seekers.next()
+        searching.next()
     }
 
     /// Moves the searching consumers at `from` to `to`. A consumer that was opened during the read is not at `from`.
     pub(crate) fn searched(&mut self, from: Place, to: Place, window: Window) {
-        self.move_on(|searched| searched == from, to, window);
+        self.move_searches(|searched| searched == from, to, window);
     }
 
     /// Ends a consumer's search just after the message found for it, if its share of the window is used up.
-    pub(crate) fn stop_if_sated(&mut self, finder: ConsumerKey, behind: Place, window: Window) {
+    pub(crate) fn stop_search_if_full(
+        &mut self,
+        finder: ConsumerKey,
+        behind: Place,
+        window: Window,
+    ) {
         if !self.may_search(finder, window) {
-            self.look_to(vec![finder], behind);
+            self.set_search_position(vec![finder], behind);
         }
     }
 
-    fn move_on(&mut self, whose: impl Fn(Place) -> bool, to: Place, window: Window) {
+    fn move_searches(&mut self, whose: impl Fn(Place) -> bool, to: Place, window: Window) {
         let searching = self.searching(window).into_iter();
         let moved = searching.filter(|(_, searched)| whose(*searched));
         let moved: Vec<ConsumerKey> = moved.map(|(key, _)| key).collect();
-        self.look_to(moved, to);
+        self.set_search_position(moved, to);
     }
 
-    fn look_to(&mut self, consumers: Vec<ConsumerKey>, to: Place) {
+    fn set_search_position(&mut self, consumers: Vec<ConsumerKey>, to: Place) {
         for key in consumers {
             if let Some(consumer) = self.consumers.get_mut(&key) {
                 let from = std::mem::replace(&mut consumer.searched, to);
@@ -186,10 +191,11 @@ impl Queue {
 
     /// The consumers with a filter that can take a delivery and may search further, with their search positions.
     fn searching(&self, window: Window) -> Vec<(ConsumerKey, Place)> {
-        let hungry = self.hungry.values().flatten().copied();
-        let hungry = hungry.filter(|key| self.is_served(key));
-        let hungry = hungry.filter_map(|key| Some((key, self.consumers.get(&key)?)));
-        let searching = hungry.filter(|(key, of)| !of.takes_all() && self.may_search(*key, window));
+        let available = self.available.values().flatten().copied();
+        let available = available.filter(|key| self.is_served(key));
+        let available = available.filter_map(|key| Some((key, self.consumers.get(&key)?)));
+        let searching =
+            available.filter(|(key, of)| !of.takes_all() && self.may_search(*key, window));
         searching.map(|(key, of)| (key, of.searched)).collect()
     }
 }

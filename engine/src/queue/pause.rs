@@ -13,7 +13,7 @@ pub(crate) struct Pauses {
     /// A purge is in progress.
     pub purge: bool,
     /// The queue waits for consumers, or for a group rebalance.
-    pub muster: bool,
+    pub dispatch_delay: bool,
 }
 
 impl Queue {
@@ -23,7 +23,7 @@ impl Queue {
     }
 
     /// Whether dispatch is suspended for any reason.
-    pub(crate) fn is_still(&self) -> bool {
+    pub(crate) fn is_suspended(&self) -> bool {
         self.record.paused || self.pauses != Pauses::default()
     }
 }

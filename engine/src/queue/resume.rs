@@ -11,7 +11,7 @@ use crate::consumer_key::ConsumerKey;
 
 impl Queue {
     /// Whether the queue has no consumer, and no terminus whose link may resume.
-    pub(crate) fn is_deserted(&self) -> bool {
+    pub(crate) fn has_no_consumers(&self) -> bool {
         self.consumers.is_empty() && self.sources == 0
     }
 

@@ -20,11 +20,11 @@ impl Queue {
             self.hold(id);
             gone.push(id);
         }
-        self.remember_ring();
+        self.record_ring_len();
     }
 
     /// Records the current length, which the queue may keep whatever its `ring-size`.
-    pub(crate) fn remember_ring(&mut self) {
+    pub(crate) fn record_ring_len(&mut self) {
         self.ring_len = self.ready.len();
     }
 }

@@ -13,9 +13,9 @@ use crate::consumer_key::ConsumerKey;
 
 /// The time of the previous check, and the queue's count of added messages at that time.
 #[derive(Debug)]
-pub(crate) struct Pace {
-    pub(crate) at: Instant,
-    pub(crate) added: u64,
+pub(super) struct LastCheck {
+    at: Instant,
+    added: u64,
 }
 
 /// A number of messages per period.
@@ -50,6 +50,20 @@ impl Consumer {
 }
 
 impl Queue {
+    /// Begins the first check period. Returns `false` if the queue is being checked already.
+    pub(crate) fn start_slow_checks(&mut self, now: Instant) -> bool {
+        let is_first = self.last_slow_check.is_none();
+        let added = self.counters.added;
+        self.last_slow_check
+            .get_or_insert(LastCheck { at: now, added });
+        is_first
+    }
+
+    /// Ends the checks until [`Self::start_slow_checks`].
+    pub(crate) fn stop_slow_checks(&mut self) {
+        self.last_slow_check = None;
+    }
+
     /// The consumers that were present for the whole period since the previous check and settled at less than `least`.
     pub(crate) fn slow_consumers(
         &mut self,
@@ -58,7 +72,7 @@ impl Queue {
         now: Instant,
     ) -> Vec<(ConsumerKey, Rate)> {
         let added = self.counters.added;
-        let before = self.pace.replace(Pace { at: now, added });
+        let before = self.last_slow_check.replace(LastCheck { at: now, added });
         let time = before
             .as_ref()
             .map_or(Duration::ZERO, |it| now.since(it.at));
@@ -67,18 +81,18 @@ impl Queue {
             messages: least.messages.saturating_mul(self.consumers.len() as u64),
             ..least
         };
-        let came = before.map_or(0, |before| added - before.added);
+        let added_since = before.map_or(0, |before| added - before.added);
         let second = Duration::from_secs(1);
         let is_waiting = !Rate {
             messages: waiting,
             time: second,
         }
         .is_below(all);
-        let matters = is_waiting || !rate(came).is_below(all);
+        let matters = is_waiting || !rate(added_since).is_below(all);
         let mut slow = Vec::new();
         for (key, consumer) in &mut self.consumers {
             let settled = consumer.settled();
-            let before = consumer.judged.replace(settled);
+            let before = consumer.settled_at_check.replace(settled);
             let own = before.map(|before| rate(settled.saturating_sub(before)));
             let own = own.filter(|own| matters && own.is_below(least));
             slow.extend(own.map(|own| (*key, own)));

@@ -82,7 +82,7 @@ pub(crate) fn purge_returned(
     turn: &mut Turn<'_>,
 ) {
     let queue = cx.state.queues.get(id);
-    if queue.is_some_and(|queue| queue.options.purge_on_no_consumers && queue.is_deserted()) {
+    if queue.is_some_and(|queue| queue.options.purge_on_no_consumers && queue.has_no_consumers()) {
         remove_messages(cx, None, id, messages, Departure::Killed, false, turn);
     }
 }

@@ -23,8 +23,8 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
             && let Some(before) = first_needed(cx, address, id, size)
         {
             // The queue itself displaces the messages that are already depaged.
-            let read = queue.entries.values();
-            let kept: BTreeSet<_> = read.filter_map(|entry| entry.paged).collect();
+            let read = queue.entries();
+            let kept: BTreeSet<_> = read.filter_map(|(_, entry)| entry.paged).collect();
             let count = cx.state.message_count(id);
             purge_pages(cx, id, before, &kept, turn);
             let replaced = count.saturating_sub(cx.state.message_count(id));

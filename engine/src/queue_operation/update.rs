@@ -2,7 +2,7 @@
 //! Changes a queue's options, and resets its message groups.
 
 use hind_model::event::Refusal;
-use hind_model::id::{MessageId, QueueId};
+use hind_model::id::QueueId;
 use hind_model::selector::Selector;
 
 use crate::context::Context;
@@ -15,13 +15,9 @@ pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
-    let buckets = queue.options.group_buckets;
-    match (group, &mut queue.groups) {
-        (Some(group), Some(groups)) => {
-            groups.close(group, buckets);
-            queue.look_back_to(MessageId(0));
-        }
-        _ => queue.reset_groups(),
+    match group {
+        Some(group) => queue.reset_group(group),
+        None => queue.reset_groups(),
     }
     cx.mark_dirty(id);
 }

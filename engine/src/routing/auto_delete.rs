@@ -62,7 +62,7 @@ impl Router {
         });
         wanted
             && !queue.configured
-            && queue.is_deserted()
+            && queue.has_no_consumers()
             // A browser counts as a use.
             && queue.browsers.is_empty()
             && few

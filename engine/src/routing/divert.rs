@@ -106,14 +106,14 @@ impl Router {
         diverted.exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
         diverts.retain(|divert| divert.deployment.exclusive == diverted.exclusive);
         if !diverted.exclusive {
-            self.diverts.take_turns(&mut diverts);
+            self.diverts.round_robin(&mut diverts);
         }
-        let is_first = self.diverts.way.is_empty();
+        let is_first = self.diverts.path.is_empty();
         if !diverted.exclusive {
             self.diverts.passed.push(target.address);
         }
         for divert in diverts {
-            self.diverts.way.push(divert.deployment.name.clone());
+            self.diverts.path.push(divert.deployment.name.clone());
             let original = Original {
                 message,
                 address: &name,
@@ -124,7 +124,7 @@ impl Router {
                 let copy = self.forward(&original, &divert, forwarding, turn);
                 diverted.copies.extend(copy);
             }
-            self.diverts.way.pop();
+            self.diverts.path.pop();
         }
         if !diverted.exclusive {
             self.diverts.passed.pop();
@@ -141,7 +141,7 @@ impl Router {
         }
         let mut diverts = self.diverts.of(address);
         diverts.retain(|divert| {
-            !self.diverts.way.contains(&divert.deployment.name) && divert.accepts(message)
+            !self.diverts.path.contains(&divert.deployment.name) && divert.accepts(message)
         });
         diverts
     }

@@ -167,7 +167,7 @@ impl Router {
         let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
         let is_ready = is_ready && has_capacity;
         let given = is_ready
-            .then(|| queue.pass(message, turn.now.wall, client_sessions))
+            .then(|| queue.deliver_directly(message, turn.now.wall, client_sessions))
             .flatten();
         let is_given = given.is_some();
         turn.events.extend(given);

@@ -31,7 +31,7 @@ impl Router {
         let queues = client_of.map(|client| std::mem::take(&mut client.temporary));
         for id in queues.unwrap_or_default() {
             match self.cx.state.queues.get_mut(id) {
-                Some(queue) if queue.temporary && !queue.is_deserted() => queue.owner = None,
+                Some(queue) if queue.temporary && !queue.has_no_consumers() => queue.owner = None,
                 _ => self.delete_queue(Some(client), id, turn),
             }
         }

@@ -32,11 +32,13 @@ impl Blocks {
     /// Ends a reason. Returns the events for the connections that no other reason blocks.
     pub fn end(&mut self, block: &Block) -> Vec<(ConnectionId, Event)> {
         let clients = self.held.remove(block).unwrap_or_default();
-        let free = clients.into_iter().filter(|client| self.one_less(*client));
+        let free = clients
+            .into_iter()
+            .filter(|client| self.remove_reason(*client));
         free.map(|client| (client, Event::Unblocked)).collect()
     }
 
-    fn one_less(&mut self, client: ConnectionId) -> bool {
+    fn remove_reason(&mut self, client: ConnectionId) -> bool {
         let Some(reasons) = self.reasons.get_mut(&client) else {
             return false;
         };
@@ -78,53 +80,59 @@ mod tests {
         Block::AddressFull(address.into())
     }
 
-    fn told(events: impl IntoIterator<Item = (ConnectionId, Event)>) -> Vec<String> {
+    fn events_of(events: impl IntoIterator<Item = (ConnectionId, Event)>) -> Vec<String> {
         let text = |(client, event): (ConnectionId, Event)| match event {
             Event::Blocked(Block::DiskFull) => format!("{} waits for the disk", client.0),
             Event::Blocked(Block::AddressFull(address)) => {
                 format!("{} waits for {address}", client.0)
             }
             Event::Unblocked => format!("{} goes on", client.0),
-            _ => unreachable!("blocks say nothing else"),
+            _ => unreachable!("not an event of Blocks"),
         };
         events.into_iter().map(text).collect()
     }
 
     #[test]
-    fn of_several_reasons_the_first_is_said_and_the_end_of_the_last() {
+    fn only_the_first_reason_and_the_end_of_the_last_are_notified() {
         let mut blocks = Blocks::default();
-        assert_eq!(told(blocks.begin(client(1), full("a"))), ["1 waits for a"]);
-        assert_eq!(told(blocks.begin(client(1), Block::DiskFull)), [""; 0]);
-        assert_eq!(told(blocks.begin(client(1), full("b"))), [""; 0]);
-        assert_eq!(told(blocks.begin(client(1), full("b"))), [""; 0]);
         assert_eq!(
-            told(blocks.begin(client(2), Block::DiskFull)),
+            events_of(blocks.begin(client(1), full("a"))),
+            ["1 waits for a"]
+        );
+        assert_eq!(events_of(blocks.begin(client(1), Block::DiskFull)), [""; 0]);
+        assert_eq!(events_of(blocks.begin(client(1), full("b"))), [""; 0]);
+        assert_eq!(events_of(blocks.begin(client(1), full("b"))), [""; 0]);
+        assert_eq!(
+            events_of(blocks.begin(client(2), Block::DiskFull)),
             ["2 waits for the disk"]
         );
-        assert_eq!(told(blocks.end(&full("a"))), [""; 0]);
-        assert_eq!(told(blocks.end(&Block::DiskFull)), ["2 goes on"]);
-        assert_eq!(told(blocks.end(&full("b"))), ["1 goes on"]);
+        assert_eq!(events_of(blocks.end(&full("a"))), [""; 0]);
+        assert_eq!(events_of(blocks.end(&Block::DiskFull)), ["2 goes on"]);
+        assert_eq!(events_of(blocks.end(&full("b"))), ["1 goes on"]);
         assert!(blocks.held.is_empty() && blocks.reasons.is_empty());
     }
 
     #[test]
-    fn one_address_makes_room_and_those_of_another_go_on_waiting() {
+    fn unblocking_one_address_leaves_the_producers_of_another_blocked() {
         let mut blocks = Blocks::default();
         for (number, address) in [(1, "a"), (2, "b"), (3, "a")] {
-            let told = blocks.begin(client(number), full(address));
-            assert!(told.is_some(), "{number}");
+            let event = blocks.begin(client(number), full(address));
+            assert!(event.is_some(), "{number}");
         }
-        assert_eq!(told(blocks.end(&full("a"))), ["1 goes on", "3 goes on"]);
-        assert_eq!(told(blocks.end(&full("a"))), [""; 0]);
+        assert_eq!(
+            events_of(blocks.end(&full("a"))),
+            ["1 goes on", "3 goes on"]
+        );
+        assert_eq!(events_of(blocks.end(&full("a"))), [""; 0]);
     }
 
     #[test]
-    fn a_connection_that_is_gone_is_told_nothing_and_the_reason_stays() {
+    fn a_closed_connection_is_not_notified_and_its_reason_stays() {
         let mut blocks = Blocks::default();
         blocks.begin(client(1), full("a"));
         blocks.forget(client(1));
         assert!(blocks.has_begun(&full("a")));
-        assert_eq!(told(blocks.end(&full("a"))), [""; 0]);
+        assert_eq!(events_of(blocks.end(&full("a"))), [""; 0]);
         assert!(!blocks.has_begun(&full("a")) && blocks.reasons.is_empty());
     }
 }

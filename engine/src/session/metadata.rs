@@ -15,21 +15,26 @@ pub(crate) struct MetadataCounts {
 }
 
 impl MetadataCounts {
+    /// How many sessions have this key with this value.
     pub(crate) fn count(&self, key: &Arc<str>, value: &Arc<str>) -> usize {
-        let said = (key.clone(), value.clone());
-        self.counts.get(&said).copied().unwrap_or(0)
+        let pair = (key.clone(), value.clone());
+        self.counts.get(&pair).copied().unwrap_or(0)
     }
 
-    pub(crate) fn add(&mut self, key: Arc<str>, value: Arc<str>) {
-        *self.counts.entry((key, value)).or_default() += 1;
+    /// Sets a key of a session's metadata, and updates the counts.
+    pub(crate) fn set(&mut self, session: &mut Session, key: &Arc<str>, value: &Arc<str>) {
+        if let Some(before) = session.metadata.insert(key.clone(), value.clone()) {
+            self.subtract(key.clone(), before);
+        }
+        *self.counts.entry((key.clone(), value.clone())).or_default() += 1;
     }
 
-    pub(crate) fn subtract(&mut self, key: Arc<str>, value: Arc<str>) {
-        let said = (key, value);
-        if let Some(count) = self.counts.get_mut(&said) {
+    fn subtract(&mut self, key: Arc<str>, value: Arc<str>) {
+        let pair = (key, value);
+        if let Some(count) = self.counts.get_mut(&pair) {
             *count -= 1;
             if *count == 0 {
-                self.counts.remove(&said);
+                self.counts.remove(&pair);
             }
         }
     }

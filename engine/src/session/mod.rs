@@ -22,7 +22,7 @@ use hind_model::security::user::Identity;
 use crate::settings::Settings;
 use crate::storage::Position;
 use facts::ConnectionFacts;
-use transaction::{AtWork, Transaction};
+use transaction::{Association, Transaction};
 use transfer::{Download, Upload};
 
 /// The engine's state of one connection.
@@ -47,7 +47,7 @@ pub struct Client {
     /// Its open transactions.
     pub transactions: BTreeMap<TransactionId, Transaction>,
     /// The XA branches that its sessions are associated with.
-    pub(crate) at_work: BTreeMap<TransactionId, AtWork>,
+    pub(crate) associations: BTreeMap<TransactionId, Association>,
     /// Whether it has ever worked on an XA branch.
     pub(crate) has_branches: bool,
     /// Whether it has ever had a no-local consumer.
@@ -107,7 +107,7 @@ impl Session {
     }
 
     /// A trusted session, for work that the broker does on an already authorized request.
-    pub(crate) fn of_the_broker() -> Self {
+    pub(crate) fn internal() -> Self {
         Self {
             trusted: true,
             ..Self::new(Identity::default(), None)

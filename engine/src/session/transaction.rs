@@ -2,13 +2,14 @@
 //! The open transactions of a connection.
 
 use hind_model::command::{Outcome, Send};
+use hind_model::event::Refusal;
 use hind_model::id::{MessageId, QueueId, SessionId, Xid};
 use hind_model::time::Instant;
 use hind_model::xa::XaError;
 
 /// The association of a session with an XA branch. The connection refers to it by a transaction id.
 #[derive(Debug)]
-pub(crate) struct AtWork {
+pub(crate) struct Association {
     /// The session.
     pub session: SessionId,
     /// The branch.
@@ -29,7 +30,7 @@ pub struct Transaction {
     /// Bytes of the messages in it.
     pub bytes: u64,
     /// Why it can no longer be committed, if so.
-    pub failed: Option<hind_model::event::Refusal>,
+    pub failed: Option<Refusal>,
 }
 
 /// One operation of a transaction.

@@ -14,9 +14,7 @@ impl State {
     /// Takes over a deleted queue and removes the first portion of its messages.
     pub(crate) fn add_deleted_backlog(&mut self, mut queue: Queue, live: &mut Liveness) {
         let id = queue.id();
-        queue.consumers.clear();
-        queue.hungry.clear();
-        queue.choosy.clear();
+        queue.clear_consumers();
         self.deleted_queues.insert(id, queue);
         self.clear(id, PORTION, live);
     }

@@ -24,8 +24,8 @@ impl State {
 
     /// The bodies that were released since the last call and have no reference now.
     pub(crate) fn take_unneeded_bodies(&mut self) -> Vec<LargeId> {
-        let mut unneeded = self.large.take_let_go();
-        unneeded.extend(self.pages.large.take_let_go());
+        let mut unneeded = self.large.take_released();
+        unneeded.extend(self.pages.large.take_released());
         unneeded.retain(|body| self.large_count(*body) == 0);
         unneeded.sort_unstable();
         unneeded.dedup();

@@ -20,7 +20,7 @@ use super::end::undo_operations;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::routing::Router;
-use crate::session::transaction::{AtWork, Transaction};
+use crate::session::transaction::{Association, Transaction};
 use crate::turn::Turn;
 
 /// A branch that is not prepared.
@@ -54,10 +54,13 @@ impl Branches {
     }
 
     /// The transaction that collects the operations of an associated session.
-    pub(super) fn transaction_of(&mut self, at_work: &AtWork) -> Result<&mut Transaction, Refusal> {
-        let over = at_work.over.unwrap_or(XaError::Protocol);
-        let branch = self.by_xid.get_mut(&at_work.xid);
-        let branch = branch.filter(|_| at_work.over.is_none());
+    pub(super) fn transaction_of(
+        &mut self,
+        association: &Association,
+    ) -> Result<&mut Transaction, Refusal> {
+        let over = association.over.unwrap_or(XaError::Protocol);
+        let branch = self.by_xid.get_mut(&association.xid);
+        let branch = branch.filter(|_| association.over.is_none());
         let transaction = branch.map(|branch| &mut branch.transaction);
         transaction.ok_or(Refusal::Xa(over))
     }
@@ -90,14 +93,16 @@ impl Transactions {
         let client = cx.clients.get_mut(from);
         let client = client.filter(|client| client.sessions.contains_key(&session));
         let client = client.ok_or(Refusal::Unknown("session"))?;
-        if client.transactions.contains_key(&id) || client.at_work.contains_key(&id) {
+        if client.transactions.contains_key(&id) || client.associations.contains_key(&id) {
             return Err(Refusal::TransactionOpen);
         }
         let branch = self.branches.get_mut(&xid).map_err(Refusal::Xa)?;
         branch.suspended = false;
         branch.participants.insert((from, session));
         let over = None;
-        client.at_work.insert(id, AtWork { session, xid, over });
+        client
+            .associations
+            .insert(id, Association { session, xid, over });
         client.has_branches = true;
         Ok(())
     }
@@ -116,8 +121,8 @@ impl Transactions {
         if !xid.is_valid() {
             return Err(Refusal::Xa(XaError::Failed));
         }
-        if let Some((before, at_work)) = association_of(&router.cx, from, session) {
-            let (before_xid, over) = (at_work.xid.clone(), at_work.over.is_some());
+        if let Some((before, association)) = association_of(&router.cx, from, session) {
+            let (before_xid, over) = (association.xid.clone(), association.over.is_some());
             dissociate(&mut router.cx, from, before);
             if !over {
                 self.undo_branch(router, &before_xid, XaError::Protocol, turn);
@@ -188,12 +193,15 @@ impl Transactions {
         from: ConnectionId,
         id: TransactionId,
     ) -> Result<(), Refusal> {
-        let at_work = dissociate(cx, from, id);
-        let at_work = at_work.ok_or(Refusal::Xa(XaError::Protocol))?;
-        if let Some(over) = at_work.over {
+        let association = dissociate(cx, from, id);
+        let association = association.ok_or(Refusal::Xa(XaError::Protocol))?;
+        if let Some(over) = association.over {
             return Err(Refusal::Xa(over));
         }
-        let branch = self.branches.get_mut(&at_work.xid).map_err(Refusal::Xa)?;
+        let branch = self
+            .branches
+            .get_mut(&association.xid)
+            .map_err(Refusal::Xa)?;
         branch.suspended = true;
         Ok(())
     }
@@ -209,7 +217,7 @@ impl Transactions {
         failed: bool,
     ) -> Result<(), Refusal> {
         if let Some((id, _)) = association_of(cx, from, session).filter(|(_, at)| at.xid == *xid)
-            && let Some(over) = dissociate(cx, from, id).and_then(|at_work| at_work.over)
+            && let Some(over) = dissociate(cx, from, id).and_then(|association| association.over)
         {
             return Err(Refusal::Xa(over));
         }
@@ -234,9 +242,9 @@ impl Transactions {
         self.branches.deadlines.remove(&(deadline, xid.clone()));
         for (client, _) in &branch.participants {
             let client = cx.clients.get_mut(*client).into_iter();
-            let at_work = client.flat_map(|client| client.at_work.values_mut());
-            for at_work in at_work.filter(|at_work| at_work.xid == *xid) {
-                at_work.over.get_or_insert(why);
+            let associations = client.flat_map(|client| client.associations.values_mut());
+            for association in associations.filter(|association| association.xid == *xid) {
+                association.over.get_or_insert(why);
             }
         }
         release_bodies(cx, &branch.transaction);
@@ -265,8 +273,8 @@ impl Transactions {
             return;
         }
         client
-            .at_work
-            .retain(|_, at_work| at_work.session != session);
+            .associations
+            .retain(|_, association| association.session != session);
         for branch in self.branches.by_xid.values_mut() {
             branch.participants.remove(&(from, session));
         }
@@ -312,10 +320,10 @@ fn association_of(
     cx: &Context,
     from: ConnectionId,
     session: SessionId,
-) -> Option<(TransactionId, &AtWork)> {
-    let mut at_work = cx.clients.get(from)?.at_work.iter();
-    let (id, at_work) = at_work.find(|(_, at_work)| at_work.session == session)?;
-    Some((*id, at_work))
+) -> Option<(TransactionId, &Association)> {
+    let mut associations = cx.clients.get(from)?.associations.iter();
+    let (id, association) = associations.find(|(_, association)| association.session == session)?;
+    Some((*id, association))
 }
 
 /// Whether the session is associated with this branch.
@@ -326,9 +334,9 @@ pub(super) fn is_associated(
     xid: &Xid,
 ) -> bool {
     let work = association_of(cx, from, session);
-    work.is_some_and(|(_, at_work)| at_work.xid == *xid)
+    work.is_some_and(|(_, association)| association.xid == *xid)
 }
 
-fn dissociate(cx: &mut Context, from: ConnectionId, id: TransactionId) -> Option<AtWork> {
-    cx.clients.get_mut(from)?.at_work.remove(&id)
+fn dissociate(cx: &mut Context, from: ConnectionId, id: TransactionId) -> Option<Association> {
+    cx.clients.get_mut(from)?.associations.remove(&id)
 }

@@ -14,7 +14,7 @@ use crate::address::full_policy::Verdict;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::audit_messages::TransactionStep;
-use crate::delivery::settle::{consumer_queue, settle_too_late, take_deliveries};
+use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
@@ -39,7 +39,7 @@ impl Transactions {
         let open = client.transactions.len();
         let refusal = match client.transactions.entry(id) {
             Entry::Occupied(_) => Refusal::TransactionOpen,
-            Entry::Vacant(_) if client.at_work.contains_key(&id) => Refusal::TransactionOpen,
+            Entry::Vacant(_) if client.associations.contains_key(&id) => Refusal::TransactionOpen,
             Entry::Vacant(_) if open >= limit => {
                 Refusal::LimitReached("open transactions of one connection")
             }
@@ -112,7 +112,7 @@ impl Transactions {
         // Checked first, so that refused deliveries stay with the consumer.
         if let Err(refusal) = self.reserve_operation(&mut router.cx, from, transaction, 0) {
             if let Refusal::Xa(_) = refusal {
-                settle_too_late(router, key, queue, settle.deliveries, turn);
+                settle_in_rolled_back_branch(router, key, queue, settle.deliveries, turn);
             }
             return Err(refusal);
         }
@@ -236,8 +236,8 @@ impl Transactions {
         id: TransactionId,
     ) -> Result<&'a mut Transaction, Refusal> {
         let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
-        if let Some(at_work) = client.at_work.get(&id) {
-            return self.branches.transaction_of(at_work);
+        if let Some(association) = client.associations.get(&id) {
+            return self.branches.transaction_of(association);
         }
         let open = client.transactions.get_mut(&id);
         open.ok_or(Refusal::Unknown("transaction"))

@@ -125,7 +125,7 @@ pub(super) fn targets_of_branch(
     operations: &[Operation],
     turn: &mut Turn<'_>,
 ) -> Option<Vec<Target>> {
-    router.on_behalf(Session::of_the_broker(), |router, from, session| {
+    router.on_behalf(Session::internal(), |router, from, session| {
         targets_of(router, from, session, operations, turn).ok()
     })
 }
@@ -199,7 +199,7 @@ fn locate_prepared(
     turn: &mut Turn<'_>,
 ) -> (Vec<Operation>, Vec<Target>) {
     let (mut going, mut targets) = (Vec::new(), Vec::new());
-    router.on_behalf(Session::of_the_broker(), |router, from, session| {
+    router.on_behalf(Session::internal(), |router, from, session| {
         for operation in operations {
             if let Operation::Send(send) = &operation {
                 if router.is_duplicate(&send.message) {

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn portions_of_any_size_find_what_one_look_finds() {
+    fn a_search_in_steps_of_any_size_finds_all_matches() {
         let addresses = [
             "a", "a.b", "a.b.c", "a.c", "b.c", "a..c", "", ".", "b.b.b.b", "a.b.b", "z",
         ];
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_search_goes_on_though_the_place_it_stopped_at_is_gone() {
+    fn a_search_resumes_after_the_node_of_its_cursor_is_removed() {
         let mut tree = tree(&["a.x", "b.x", "b.y", "c.x"]);
         let mut first = Vec::new();
         let cursor = tree.search("#", None, 4, |address, ()| first.push(address.to_owned()));

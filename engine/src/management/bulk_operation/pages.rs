@@ -83,7 +83,7 @@ pub(super) fn scan_pages(
     };
     if place.index < page.in_file {
         bulk.step = Step::Pages(place, at_least);
-        depager.request_read(&mut router.cx, place, at_least.max(CHUNK), turn);
+        depager.request_read(&router.cx, place, at_least.max(CHUNK), turn);
         return Some((place.page, place.offset));
     }
     let visible = page.visible();

@@ -26,16 +26,16 @@ enum Terms {
 }
 
 /// A message with its publisher's client id, for filters. Not every protocol puts that id into the message.
-struct Signed<'m, P> {
+struct WithPublisher<'m, P> {
     message: &'m Message,
     publisher: P,
 }
 
-impl<'m, P: Fn() -> Option<&'m str>> Fields for Signed<'m, P> {
+impl<'m, P: Fn() -> Option<&'m str>> Fields for WithPublisher<'m, P> {
     fn field<'a>(&'a self, name: &str) -> Option<Value<'a>> {
-        let said = self.message.field(name);
-        if said.is_some() || name != CONNECTION_CLIENT_ID {
-            return said;
+        let field = self.message.field(name);
+        if field.is_some() || name != CONNECTION_CLIENT_ID {
+            return field;
         }
         // An empty id, so that a no-local filter passes the messages of a publisher without one.
         Some(Value::Text((self.publisher)().unwrap_or_default()))
@@ -60,11 +60,11 @@ impl Queue {
     ) -> bool {
         self.options.enabled
             && !self.filter_broken
-            && !(self.options.purge_on_no_consumers && self.is_deserted())
+            && !(self.options.purge_on_no_consumers && self.has_no_consumers())
             && self
                 .filter
                 .as_ref()
-                .is_none_or(|filter| filter.matches(&Signed { message, publisher }))
+                .is_none_or(|filter| filter.matches(&WithPublisher { message, publisher }))
     }
 
     /// Whether the message is from the client that this no-local subscription excludes.
@@ -86,7 +86,7 @@ impl Queue {
     }
 
     /// Delivers a ready message to a consumer that accepts it, or marks the consumer as stalled.
-    pub(super) fn give(
+    pub(super) fn deliver(
         &mut self,
         key: ConsumerKey,
         id: MessageId,
@@ -100,7 +100,7 @@ impl Queue {
             if let Some(consumer) = self.consumers.get_mut(&key) {
                 consumer.stalled = true;
             }
-            self.changed(key);
+            self.consumer_changed(key);
             return;
         }
         let mut marked = None;
@@ -109,7 +109,7 @@ impl Queue {
         }
         let stays = self.options.non_destructive;
         if stays {
-            self.pass_by(key, id);
+            self.scan_past(key, id);
         }
         let entry = self.entries.get_mut(&id).expect("ready ids have entries");
         let consumer = self
@@ -124,7 +124,7 @@ impl Queue {
             entry.place = Place::Delivering;
             self.delivering.add(&entry.message);
             if let Some(place) = entry.paged {
-                self.cursor.ahead.hand_to(place, key);
+                self.cursor.ahead.delivered_to(place, key);
             }
         }
         consumer.charge(&entry.message);
@@ -159,10 +159,10 @@ impl Queue {
                 record,
             }),
         }
-        let sated = !consumer.is_hungry();
+        let is_exhausted = !consumer.can_receive();
         self.last_served = Some(key);
-        if sated {
-            self.changed(key);
+        if is_exhausted {
+            self.consumer_changed(key);
         }
     }
 
@@ -283,7 +283,7 @@ impl Queue {
     pub(crate) fn unstall(&mut self, key: ConsumerKey) {
         if let Some(consumer) = self.consumers.get_mut(&key) {
             consumer.stalled = false;
-            self.changed(key);
+            self.consumer_changed(key);
         }
     }
 }

@@ -10,30 +10,32 @@ use hind_model::id::{ConnectionId, DeliveryId};
 use hind_model::message::{Message, Qos};
 
 use super::Queue;
+use super::deliver::qos_of;
 use crate::client_session::ClientSessions;
 use crate::storage::record::Flight;
 
 impl Queue {
-    pub(crate) fn pass(
+    /// Delivers a message to the only consumer of an empty queue. `None`: the message must be enqueued instead.
+    pub(crate) fn deliver_directly(
         &mut self,
         message: &Arc<Message>,
         wall: u64,
         sessions: &mut ClientSessions,
     ) -> Option<(ConnectionId, Event)> {
-        let is_busy = !self.entries.is_empty() || self.consumers.len() != 1 || self.is_still();
+        let is_busy = !self.entries.is_empty() || self.consumers.len() != 1 || self.is_suspended();
         let is_own_kind = self.options.exclusive || self.options.non_destructive;
         if is_busy || is_own_kind || !self.is_free_of_groups(message) {
             return None;
         }
         let (key, consumer) = self.consumers.iter_mut().next()?;
         let key = *key;
-        if !consumer.is_hungry() || !consumer.takes_all() {
+        if !consumer.can_receive() || !consumer.takes_all() {
             return None;
         }
         let qos = match consumer.settling {
             Settling::ByDelivery => return None,
             Settling::BySending => Qos::AtMostOnce,
-            Settling::ByPacket(most) => most.min(crate::queue::give::qos_of(message)),
+            Settling::ByPacket(most) => most.min(qos_of(message)),
         };
         let session = consumer.client_session.and_then(|id| sessions.get_mut(id));
         if session.as_ref().is_some_and(|session| session.kept) {
@@ -56,7 +58,7 @@ impl Queue {
         }
         consumer.charge(message);
         consumer.last_delivered = wall;
-        let sated = !consumer.is_hungry();
+        let is_exhausted = !consumer.can_receive();
         self.counters.added += 1;
         self.counters.acknowledged += 1;
         let delivery = Delivery {
@@ -66,8 +68,8 @@ impl Queue {
             message: Arc::clone(message),
             attempts: 0,
         };
-        if sated {
-            self.changed(key);
+        if is_exhausted {
+            self.consumer_changed(key);
         }
         Some((key.0, Event::Deliver(delivery)))
     }

@@ -9,14 +9,14 @@ use super::{Entry, Place, Queue};
 
 /// The position of a listing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Seen {
+pub(crate) enum ListPosition {
     /// After this ready message of this priority. Higher priorities come first.
     Ready(u8, MessageId),
     /// After all ready messages, and after the scheduled message with this time and id.
     Scheduled(u64, MessageId),
 }
 
-impl Default for Seen {
+impl Default for ListPosition {
     /// The start of the queue.
     fn default() -> Self {
         Self::Ready(9, MessageId(0))
@@ -32,31 +32,34 @@ impl Queue {
 
     /// The next ready or scheduled messages, at most `limit` and none newer than `last`, and the position after them;
     /// `None` at the end.
-    pub(crate) fn look_further(
+    pub(crate) fn list_next(
         &self,
-        seen: Seen,
+        seen: ListPosition,
         last: MessageId,
         limit: usize,
-    ) -> (Vec<MessageId>, Option<Seen>) {
+    ) -> (Vec<MessageId>, Option<ListPosition>) {
         let (found, next) = match seen {
-            Seen::Ready(level, after) => {
+            ListPosition::Ready(level, after) => {
                 let found = self.ready.after(usize::from(level), after);
                 let found: Vec<_> = found.take(limit).take_while(|id| *id <= last).collect();
                 let next = match (found.last(), level.checked_sub(1)) {
-                    (Some(last), _) => Seen::Ready(level, *last),
-                    (None, Some(lower)) => Seen::Ready(lower, MessageId(0)),
-                    (None, None) => Seen::Scheduled(0, MessageId(0)),
+                    (Some(last), _) => ListPosition::Ready(level, *last),
+                    (None, Some(lower)) => ListPosition::Ready(lower, MessageId(0)),
+                    (None, None) => ListPosition::Scheduled(0, MessageId(0)),
                 };
                 (found, next)
             }
-            Seen::Scheduled(at, after) => {
+            ListPosition::Scheduled(at, after) => {
                 let due = self.scheduled.range((Excluded((at, after)), Unbounded));
                 let due: Vec<_> = due.take(limit).copied().collect();
                 let Some((at, after)) = due.last().copied() else {
                     return (Vec::new(), None);
                 };
                 let old = due.into_iter().filter(|(_, id)| *id <= last);
-                (old.map(|(_, id)| id).collect(), Seen::Scheduled(at, after))
+                (
+                    old.map(|(_, id)| id).collect(),
+                    ListPosition::Scheduled(at, after),
+                )
             }
         };
         (found, Some(next))

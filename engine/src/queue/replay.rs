@@ -8,7 +8,7 @@ use super::{Place, Queue};
 
 impl Queue {
     /// Makes a message ready after one of its records was applied, unless it is scheduled.
-    pub(crate) fn line_up(&mut self, id: MessageId) {
+    pub(crate) fn ready_in_replay(&mut self, id: MessageId) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -18,10 +18,10 @@ impl Queue {
                 self.ready.insert(entry.message.priority, id);
                 self.ready_bytes += entry.message.size();
             }
-            (Place::Held, _) => self.asleep.push(id),
+            (Place::Held, _) => self.scheduled_in_replay.push(id),
             (Place::Ready, time) if time != 0 => {
                 self.hold(id);
-                self.asleep.push(id);
+                self.scheduled_in_replay.push(id);
             }
             _ => {}
         }
@@ -29,21 +29,21 @@ impl Queue {
 
     /// After replay: the messages that are still to be [released](Queue::release), oldest first. With `anew` that is
     /// all of them, because their order depends on more than their age.
-    pub(crate) fn not_in_line(&mut self, anew: bool) -> Vec<MessageId> {
-        let asleep = std::mem::take(&mut self.asleep);
+    pub(crate) fn take_unreleased(&mut self, anew: bool) -> Vec<MessageId> {
+        let scheduled_in_replay = std::mem::take(&mut self.scheduled_in_replay);
         if anew {
             let ready: Vec<MessageId> = self.ready.iter().collect();
             ready.into_iter().for_each(|id| self.hold(id));
         }
-        let in_line = self.ready.len() as u64 + self.delivering.all.messages;
+        let released = self.ready.len() as u64 + self.delivering.all.messages;
         let is_held = |id: &MessageId| {
             let entry = self.entries.get(id);
             entry.is_some_and(|entry| entry.place == Place::Held)
         };
-        let mut held: Vec<MessageId> = match in_line == self.held.all.messages {
+        let mut held: Vec<MessageId> = match released == self.held.all.messages {
             true => Vec::new(),
             false if anew => self.entries.keys().copied().filter(is_held).collect(),
-            false => asleep.into_iter().filter(is_held).collect(),
+            false => scheduled_in_replay.into_iter().filter(is_held).collect(),
         };
         held.sort_unstable();
         held.dedup();

@@ -18,7 +18,7 @@ use crate::storage::record::PagePlace;
 ///
 /// *Invariants*: `memory` is the sum over `found`, and over `by_finder`, which has no empty entry.
 #[derive(Debug, Default)]
-pub struct Ahead {
+pub struct ReadAhead {
     found: BTreeMap<(PageId, u32), Found>,
     memory: Ledger,
     by_finder: BTreeMap<Option<ConsumerKey>, Ledger>,
@@ -33,7 +33,7 @@ struct Found {
     finder: Option<ConsumerKey>,
 }
 
-impl Ahead {
+impl ReadAhead {
     /// The number and size of the messages, including those being delivered.
     pub fn memory(&self) -> Ledger {
         self.memory
@@ -77,8 +77,8 @@ impl Ahead {
     }
 
     /// Charges a message to the consumer that receives it, if it was read ahead.
-    pub(super) fn hand_to(&mut self, place: PagePlace, consumer: ConsumerKey) {
-        self.give(&(place.page, place.index), Some(consumer));
+    pub(super) fn delivered_to(&mut self, place: PagePlace, consumer: ConsumerKey) {
+        self.charge_to(&(place.page, place.index), Some(consumer));
     }
 
     /// Charges the messages of a closing consumer to the closed consumers.
@@ -87,11 +87,11 @@ impl Ahead {
             let found = self.found.iter();
             let own = found.filter(|(_, found)| found.finder == Some(consumer));
             let own: Vec<(PageId, u32)> = own.map(|(place, _)| *place).collect();
-            own.iter().for_each(|place| self.give(place, None));
+            own.iter().for_each(|place| self.charge_to(place, None));
         }
     }
 
-    fn give(&mut self, place: &(PageId, u32), finder: Option<ConsumerKey>) {
+    fn charge_to(&mut self, place: &(PageId, u32), finder: Option<ConsumerKey>) {
         if let Some(found) = self.found.get_mut(place) {
             let before = *found;
             found.finder = finder;
@@ -155,15 +155,15 @@ impl Queue {
         for id in self.cursor.ahead.take_before(self.cursor.next) {
             let entry = self.entries.get(&id);
             if entry.is_some_and(|entry| entry.place == Place::Ahead) {
-                self.offer_to_all(id);
+                self.make_ready(id);
             }
         }
     }
 
     /// Rewinds the search of every consumer that was offered a message which has been evicted from memory.
-    pub(crate) fn look_back(&mut self, message: &Message, at: InPage) {
+    pub(crate) fn rewind_search(&mut self, message: &Message, at: InPage) {
         let returned = (9 - message.priority.min(9), message.id);
-        for key in &self.choosy {
+        for key in &self.scanning {
             if let Some(consumer) = self.consumers.get_mut(key)
                 && consumer.returned.remove(&returned)
             {
@@ -174,7 +174,7 @@ impl Queue {
 
     /// Offers a consumer with a filter the read-ahead messages in the range that it has just searched.
     pub(super) fn offer_between(&mut self, key: ConsumerKey, from: InPage, to: InPage) {
-        if !self.may_look_ahead(&key) {
+        if !self.may_read_ahead(&key) {
             return;
         }
         for id in self.cursor.ahead.between(from, to) {
@@ -184,19 +184,19 @@ impl Queue {
 
     /// Offers a released read-ahead message to the consumers that have searched past its place.
     pub(super) fn offer_ahead(&mut self, id: MessageId, place: PagePlace) {
-        let has_passed = |key: &ConsumerKey| {
+        let has_searched_past = |key: &ConsumerKey| {
             let consumer = self.consumers.get(key);
             let searched = consumer.map_or_else(InPage::default, |consumer| consumer.searched);
             (place.page, place.index) < (searched.page, searched.index)
         };
-        let keys = self.choosy.iter().copied();
-        let keys = keys.filter(|key| self.may_look_ahead(key) && has_passed(key));
+        let keys = self.scanning.iter().copied();
+        let keys = keys.filter(|key| self.may_read_ahead(key) && has_searched_past(key));
         let keys: Vec<ConsumerKey> = keys.collect();
         keys.into_iter().for_each(|key| self.offer(key, id));
     }
 
     /// Whether the consumer has a filter. Any other waits for the page cursor, even if it skips some message groups.
-    fn may_look_ahead(&self, key: &ConsumerKey) -> bool {
+    fn may_read_ahead(&self, key: &ConsumerKey) -> bool {
         let consumer = self.consumers.get(key);
         consumer.is_some_and(|consumer| !consumer.takes_all())
     }
@@ -208,13 +208,23 @@ impl Queue {
         for (id, entry) in &self.entries {
             let place = entry.paged.filter(|it| self.cursor.ahead.contains(*it));
             let Some(place) = place else {
-                assert_ne!(entry.place, Place::Ahead, "{}: {id} is not", self.name());
+                assert_ne!(
+                    entry.place,
+                    Place::Ahead,
+                    "{}: {id} was not read ahead",
+                    self.name()
+                );
                 continue;
             };
-            assert_ne!(entry.place, Place::Ready, "{}: {id} is ahead", self.name());
+            assert_ne!(
+                entry.place,
+                Place::Ready,
+                "{}: {id} is ready ahead of the cursor",
+                self.name()
+            );
             assert!(
                 (place.page, place.index) >= next,
-                "{}: the turn of {id} has come",
+                "{}: the cursor has passed {id}",
                 self.name()
             );
             sum.add(entry.message.size());
