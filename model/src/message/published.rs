@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn others_find_what_a_client_of_mqtt_has_said_by_their_own_names() {
+    fn mqtt_properties_are_found_under_the_names_of_other_protocols() {
         let mut carried = PropertiesBuilder::default();
         carried.push("mqtt.ordered.user.property.0.a.b", Value::Text("1"));
         carried.push("mqtt.ordered.user.property.1._AMQ_X", Value::Text("2"));
