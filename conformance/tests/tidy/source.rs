@@ -152,7 +152,8 @@ pub fn identifier(text: &str) -> Option<String> {
     (end > 0 && starts_well).then(|| text[..end].to_owned())
 }
 
-fn is_name(c: char) -> bool {
+/// Whether `c` can be part of an identifier.
+pub fn is_name(c: char) -> bool {
     c.is_alphanumeric() || c == '_'
 }
 
