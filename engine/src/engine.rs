@@ -22,8 +22,8 @@ use hind_model::time::Instant;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::delivery::Consumers;
-use crate::delivery::consumer::close_consumer;
-use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_settle};
+use crate::delivery::consumer::{close_consumer, make_exclusive};
+use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
 use crate::gate::{Gate, Held};
 use crate::large_message::{LargeMessages, delete_large, find_large_files};
 use crate::management::Management;
@@ -34,6 +34,7 @@ use crate::paging::Depager;
 use crate::paging::store::make_visible;
 use crate::routing::Router;
 use crate::session::Session;
+use crate::session::connection_names::ConnectionNames;
 use crate::session::metadata::MetadataCounts;
 use crate::settings::Settings;
 use crate::state::State;
@@ -63,6 +64,7 @@ pub struct Engine {
     mqtt_sessions: MqttSessions,
     management: Management,
     metadata: MetadataCounts,
+    connection_names: ConnectionNames,
     /// When the scan for expired messages runs next.
     expiry_scan: Option<Instant>,
     /// When the scan for unused addresses and queues runs next.
@@ -84,6 +86,7 @@ impl Engine {
             mqtt_sessions: MqttSessions::default(),
             management: Management::default(),
             metadata: MetadataCounts::default(),
+            connection_names: ConnectionNames::default(),
             expiry_scan: None,
             address_scan: None,
             failed: false,
@@ -181,6 +184,7 @@ impl Engine {
                     .xa(&mut self.router, from, session, command, ticket, turn)
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
+            Command::Advisory(command) => self.router.advisory_command(from, command, turn),
             Command::Resource(session, resource, ticket) => {
                 self.router.resource(from, session, &resource, ticket, turn)
             }
@@ -245,6 +249,11 @@ impl Engine {
                 consumers.flush_consumer(&mut router.cx, from, id, ticket, turn)
             }
             ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
+            ConsumerCommand::Reject(reject) => {
+                let result = try_reject(router, (from, id), &reject, turn);
+                router.cx.answer(from, reject.ticket, result, turn);
+            }
+            ConsumerCommand::Exclusive => make_exclusive(&mut router.cx, (from, id)),
             ConsumerCommand::Decline(delivery) => {
                 decline_delivery(&mut router.cx, from, id, delivery)
             }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 
 use crate::address::queue_options::QueueOptionsOverrides;
 use crate::address::routing_type::RoutingType;
+use crate::advisory::AdvisoryCommand;
 use crate::client_session::{ClientSubscription, SessionExpiry, Will};
 use crate::event::Refusal;
 use crate::id::Xid;
@@ -48,6 +49,8 @@ pub enum Command {
     Resource(SessionId, ResourceCommand, Ticket),
     /// Another node of the cluster announces its connectors.
     Meet(Member),
+    /// Announce the connection or a consumer, or watch temporary destinations.
+    Advisory(AdvisoryCommand),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.
@@ -82,6 +85,24 @@ pub enum SessionCommand {
     /// Fails the session as if its connection had broken, while the connection's other sessions continue. Its unsettled
     /// deliveries count as failed attempts, and the XA branches that it has worked on roll back.
     Lose,
+    /// Names the connection. Another connection of the same user with this name is the client's former one: it is closed as
+    /// lost before the next command, which frees its client id, subscriptions, deliveries and temporary queues.
+    Supersede(Arc<str>),
+    /// Lists a producer in management until it is removed or the session closes. It does not affect sends.
+    AddProducer(Box<Producer>),
+    /// Removes the producer with this [`Producer::id`].
+    RemoveProducer(u64),
+}
+
+/// A producer that a client has declared.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Producer {
+    /// Unique within its session.
+    pub id: u64,
+    /// The name that its client uses.
+    pub name: Arc<str>,
+    /// Its destination; `None` if each message names its own.
+    pub address: Option<Arc<str>>,
 }
 
 /// A key and a value that a client attaches to its session.
@@ -268,12 +289,28 @@ pub enum ConsumerCommand {
     Flush(Ticket),
     /// Reports the outcome of deliveries.
     Settle(Settle),
+    /// Settles deliveries as [`Outcome::Rejected`], and stores the reason in their dead-lettered copies.
+    Reject(Box<Reject>),
+    /// Requests all messages of the queue for this consumer. Of several such consumers the oldest with the highest priority
+    /// is served. Ignored for a browser.
+    Exclusive,
     /// Prevents the redelivery of this message to this consumer, whatever its outcome. Must precede the `Settle`.
     Decline(DeliveryId),
     /// Deliveries from now on are settled [by delivery](Settling::ByDelivery).
     SettleByDelivery,
     /// Stops consuming; unsettled messages return to the queue.
     Close(Option<Ticket>),
+}
+
+/// The arguments of [`ConsumerCommand::Reject`].
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Reject {
+    /// The deliveries to settle.
+    pub deliveries: Deliveries,
+    /// The value of [`DELIVERY_FAILURE_CAUSE`](crate::message::properties::DELIVERY_FAILURE_CAUSE).
+    pub cause: String,
+    /// For a confirmation that the outcome is durable.
+    pub ticket: Option<Ticket>,
 }
 
 /// The arguments of [`ConsumerCommand::Open`].
@@ -285,7 +322,8 @@ pub struct ConsumerOpen {
     pub address: Arc<str>,
     /// Requested by subscription type or prefix; `None` lets the address decide, then its settings.
     pub routing: Option<RoutingType>,
-    /// On a multicast address: which subscription queue. Ignored where the address is anycast or the name an FQQN.
+    /// On a multicast address: which subscription queue. Ignored where the address is anycast or, except for
+    /// [`Subscription::Qualified`], the name an FQQN.
     pub subscription: Subscription,
     /// A JMS selector over the queue's messages; empty for all.
     pub selector: String,
@@ -339,6 +377,11 @@ pub enum Subscription {
         durable: bool,
         /// Several consumers may share it.
         shared: bool,
+    },
+    /// `address` is an FQQN, whose queue is auto-created when missing. An existing queue may have any filter.
+    Qualified {
+        /// A new multicast queue gets the selector as its filter. Otherwise the selector applies only to this consumer.
+        filtered: bool,
     },
 }
 
@@ -523,6 +566,11 @@ pub enum ResourceCommand {
     DeleteQueue {
         /// Its name.
         queue: Arc<str>,
+    },
+    /// Deletes an address with its queues, whose consumers are detached. Deleting a missing address is refused.
+    DeleteAddress {
+        /// Its name.
+        address: Arc<str>,
     },
     /// Describes a queue, or the one that would be auto-created. Answered by
     /// [`Answer::Queue`](crate::event::Answer::Queue).

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use crate::address::queue_options::QueueOptions;
 use crate::address::routing_type::RoutingType;
 use crate::address::settings::AddressSettings;
+use crate::advisory::TemporaryChanges;
 use crate::client_session::ClientSubscription;
 use crate::id::Xid;
 use crate::id::{ConsumerId, DeliveryId, DownloadId, PacketId, Ticket, UploadId};
@@ -52,6 +53,8 @@ pub enum Event {
     Detached(ConsumerId, Refusal),
     /// The current topology. If the broker has a peer, the host sends it before the first read and after each change.
     Topology(Arc<Topology>),
+    /// Temporary destinations that the connection watches have changed.
+    Temporary(Arc<TemporaryChanges>),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }

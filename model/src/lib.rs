@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 pub mod address;
+pub mod advisory;
 pub mod client_session;
 pub mod command;
 mod compat;

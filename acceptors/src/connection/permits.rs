@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How many unanswered commands a connection may have.
 
+use hind_model::advisory::AdvisoryCommand;
 use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, SessionCommand, TransactionCommand,
     UploadCommand,
@@ -52,7 +53,12 @@ fn is_answered(command: &Command) -> bool {
             SessionCommand::Stop(ticket) | SessionCommand::Close(ticket) => ticket.is_some(),
             SessionCommand::Metadata(metadata) => metadata.ticket.is_some(),
             SessionCommand::Room { .. } => true,
-            SessionCommand::Open { .. } | SessionCommand::Start | SessionCommand::Lose => false,
+            SessionCommand::Open { .. }
+            | SessionCommand::Start
+            | SessionCommand::Lose
+            | SessionCommand::Supersede(_)
+            | SessionCommand::AddProducer(_)
+            | SessionCommand::RemoveProducer(_) => false,
         },
         Command::ClientSession(_, command) => match command {
             ClientSessionCommand::Attach(_)
@@ -70,7 +76,9 @@ fn is_answered(command: &Command) -> bool {
             ConsumerCommand::Credit(_)
             | ConsumerCommand::SetCredit(_)
             | ConsumerCommand::SettleByDelivery
+            | ConsumerCommand::Exclusive
             | ConsumerCommand::Decline(_) => false,
+            ConsumerCommand::Reject(reject) => reject.ticket.is_some(),
             ConsumerCommand::Flush(_) => true,
             ConsumerCommand::Settle(settle) => settle.ticket.is_some(),
             ConsumerCommand::Close(ticket) => ticket.is_some(),
@@ -89,6 +97,7 @@ fn is_answered(command: &Command) -> bool {
             TerminusCommand::Send(_, _, send) => send.ticket.is_some(),
             TerminusCommand::Settle(_) | TerminusCommand::Detach { .. } => false,
         },
+        Command::Advisory(command) => matches!(command, AdvisoryCommand::WatchAll(Some(_))),
         Command::Xa(..) | Command::Resource(..) => true,
     }
 }

@@ -28,6 +28,8 @@ pub struct Address {
     pub(crate) paused: bool,
     /// Whether an operator has blocked its producers, until it is unblocked or the broker stops.
     pub(crate) shut: bool,
+    /// Whether management shows it as internal, until the broker stops.
+    pub(crate) internal: bool,
     /// Queues bound to it, oldest first.
     pub queues: Vec<QueueId>,
     /// The address settings that match its name, cached.
@@ -190,6 +192,7 @@ impl Addresses {
             configured: false,
             paused: false,
             shut: false,
+            internal: false,
             queues: Vec::new(),
             settings,
             routed: 0,
@@ -250,6 +253,18 @@ impl Addresses {
             });
         }
         found
+    }
+
+    /// The address with this name, if there is one, and the wildcard addresses that match the name.
+    pub(crate) fn matching(&self, name: &str) -> impl Iterator<Item = &Address> {
+        let own = self.id(name);
+        let mut ids = Vec::from_iter(own);
+        if self.syntax.routing_enabled {
+            self.wildcards.matching(name, |_, wildcard: &AddressId| {
+                ids.extend(Some(*wildcard).filter(|id| Some(*id) != own));
+            });
+        }
+        ids.into_iter().filter_map(|id| self.by_id.get(id))
     }
 
     /// The queues a message to this address may reach: its own, then those of each matching wildcard address.

@@ -118,6 +118,9 @@ impl Context {
             ResourceCommand::DeleteQueue { queue } => {
                 (601_072, "is deleting a queue", queue.to_string())
             }
+            ResourceCommand::DeleteAddress { address } => {
+                (601_063, "is deleting an address", address.to_string())
+            }
             ResourceCommand::Target { .. }
             | ResourceCommand::QueryQueue { .. }
             | ResourceCommand::QueryAddress { .. } => return,

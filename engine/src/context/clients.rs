@@ -12,6 +12,7 @@ use super::Context;
 use crate::consumer_key::ConsumerKey;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
+use crate::session::Session;
 
 /// The maximum number of denied permissions that one turn reports.
 const DENIED_MAX: usize = 1_000;
@@ -23,6 +24,11 @@ impl Context {
             .get(from)
             .and_then(|client| client.sessions.get(&session));
         session.map_or_else(|| "".into(), |session| session.identity.user.clone())
+    }
+
+    /// A session of a connection.
+    pub(crate) fn session_mut(&mut self, of: ConnectionId, id: SessionId) -> Option<&mut Session> {
+        Some(self.clients.get_mut(of)?.sessions.get_mut(&id)?)
     }
 
     /// The MQTT session of a connection.

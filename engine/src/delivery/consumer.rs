@@ -214,7 +214,18 @@ impl Consumers {
         self.start_slow_checks(&mut router.cx, queue_id, turn.now.monotonic);
         restart_depaging(&mut router.cx, queue_id);
         router.notify_of_consumer((from, id), queue_id, None, turn);
+        router.replay_advisories(queue_id, turn);
         Ok(queue_id)
+    }
+}
+
+/// Handles a consumer's request for all messages of its queue.
+pub(crate) fn make_exclusive(cx: &mut Context, key: ConsumerKey) {
+    if let Some(id) = cx.queue_of(key)
+        && let Some(queue) = cx.state.queues.get_mut(id)
+    {
+        queue.request_exclusive(key);
+        cx.mark_dirty(id);
     }
 }
 
@@ -230,6 +241,7 @@ pub(crate) fn close_consumer(
     let Some(queue_id) = client.and_then(|client| client.consumers.remove(&key.1)) else {
         return;
     };
+    router.advise_of_closed_consumer(key, turn);
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;
     };

@@ -42,7 +42,9 @@ pub(super) fn store_subscription(
     let before = cx.state.client_sessions.subscription(session, &kept.filter);
     let before = before.cloned();
     let (queue, shared) = match &open.subscription {
-        Subscription::Existing | Subscription::Temporary => (Arc::from(""), false),
+        Subscription::Existing | Subscription::Temporary | Subscription::Qualified { .. } => {
+            (Arc::from(""), false)
+        }
         Subscription::Named { queue, shared, .. } => (queue.clone(), *shared),
     };
     let id = match &before {

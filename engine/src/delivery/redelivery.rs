@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
+use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 
 use crate::context::Context;
 use crate::notice::Notice;
@@ -107,6 +108,18 @@ pub(crate) fn dead_letter(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
+    dead_letter_because(router, from, queue_id, message, None, turn);
+}
+
+/// Like [`dead_letter`], and stores a consumer's reason in the copy.
+pub(super) fn dead_letter_because(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    message: MessageId,
+    reason: Option<&str>,
+    turn: &mut Turn<'_>,
+) {
     let Some(queue) = router.cx.state.queues.get(queue_id) else {
         return;
     };
@@ -115,7 +128,8 @@ pub(crate) fn dead_letter(
     };
     let attempts = entry.attempts + 1;
     let queue = queue.name().clone();
-    let notice = match move_undelivered(router, from, queue_id, message, Cause::Dead, turn) {
+    let fate = move_undelivered(router, from, queue_id, message, Cause::Dead, reason, turn);
+    let notice = match fate {
         Some(Fate::Copied(address)) => Some(Notice::DeadLettered {
             queue,
             address,
@@ -144,7 +158,7 @@ pub(crate) fn expire_message(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, turn);
+    let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, None, turn);
     if let Some(Fate::Dropped(expiry_address)) = fate
         && let Some(queue) = first_dropped(&mut router.cx, queue_id, Cause::Expired)
     {
@@ -175,6 +189,7 @@ fn move_undelivered(
     queue_id: QueueId,
     message: MessageId,
     cause: Cause,
+    reason: Option<&str>,
     turn: &mut Turn<'_>,
 ) -> Option<Fate> {
     let queue = router.cx.state.queues.get(queue_id)?;
@@ -182,7 +197,12 @@ fn move_undelivered(
     let (original, from_address) = (entry.message.clone(), queue.address.clone());
     let settings = router.undelivered_settings(queue, &original, cause);
     let expired = (cause == Cause::Expired).then_some(turn.now.wall);
-    let copy = copy_of(&original, Some(queue.name()), expired);
+    let mut copy = copy_of(&original, Some(queue.name()), expired);
+    if let Some(reason) = reason {
+        let mut properties = copy.properties.without(&[DELIVERY_FAILURE_CAUSE]);
+        properties.push(DELIVERY_FAILURE_CAUSE, Value::Text(reason));
+        copy.properties = properties.finish();
+    }
     let routed = router
         .undelivered_target(&settings, &original, &from_address, cause, turn)
         .map(|(target, name)| (router.route_copy(copy, target, name.clone(), turn), name));

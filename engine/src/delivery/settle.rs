@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the outcome of deliveries: acknowledged, released, failed or rejected.
 
-use hind_model::command::{Deliveries, Outcome, Settle, Settling};
+use hind_model::command::{Deliveries, Outcome, Reject, Settle, Settling};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 
-use super::redelivery::{dead_letter, expire_message, redeliver};
+use super::redelivery::{dead_letter, dead_letter_because, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::queue::consumer::Settled;
@@ -45,6 +45,32 @@ pub(crate) fn try_settle(
         turn,
     );
     // The limit of unsettled deliveries may have held the consumer back.
+    router.cx.mark_dirty(queue);
+    Ok(())
+}
+
+/// Dead-letters deliveries with the consumer's reason.
+///
+/// # Errors
+/// The consumer or its deliveries are unknown.
+pub(crate) fn try_reject(
+    router: &mut Router,
+    key: ConsumerKey,
+    reject: &Reject,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let queue = consumer_queue(&router.cx, key)?;
+    let settle = Settle {
+        deliveries: reject.deliveries,
+        outcome: Outcome::Rejected,
+        transaction: None,
+        ticket: reject.ticket,
+    };
+    let messages = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?;
+    for message in messages.unwrap_or_default() {
+        let reason = Some(reject.cause.as_str());
+        dead_letter_because(router, Some(key.0), queue, message, reason, turn);
+    }
     router.cx.mark_dirty(queue);
     Ok(())
 }

@@ -69,6 +69,7 @@ impl Consumers {
                     expected: least.per_kilosecond(),
                     actual: rate.per_kilosecond(),
                 });
+                router.advise_of_slow_consumer(consumer, turn);
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),

@@ -64,10 +64,14 @@ fn fqqn_source(
 ) -> Result<QueueId, Refusal> {
     let cx = &mut router.cx;
     cx.authorize(from, open.session, permission(open), &open.address)?;
-    let wanted = &open.selector;
+    let wanted = match open.subscription {
+        Subscription::Qualified { filtered: false } => "",
+        _ => &open.selector,
+    };
     let id = router.queue_by_fqqn(from, open.session, &open.address, routing, wanted, turn)?;
     // With another consumer's selector as the filter, this one would miss messages without noticing.
-    if let Some(queue) = router.cx.state.queues.get(id)
+    if !matches!(open.subscription, Subscription::Qualified { .. })
+        && let Some(queue) = router.cx.state.queues.get(id)
         && queue.record.auto_created
         && queue.routing() == RoutingType::Multicast
         && let filter = &*queue.record.filter
@@ -144,7 +148,9 @@ fn subscription_queue(
 ) -> Result<QueueId, Refusal> {
     let cx = &mut router.cx;
     let (name, durable, shared) = match &open.subscription {
-        Subscription::Existing => return Err(Refusal::QueueMissing(open.address.clone())),
+        Subscription::Existing | Subscription::Qualified { .. } => {
+            return Err(Refusal::QueueMissing(open.address.clone()));
+        }
         Subscription::Temporary => (Arc::from(cx.random.uuid()), false, false),
         Subscription::Named {
             queue,

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::event::Event;
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, SessionId};
 
 use super::Engine;
 use crate::delivery::consumer::close_consumer;
@@ -68,6 +68,8 @@ impl Engine {
             .abort_uploads(&mut self.router.cx, client, None, turn);
         close_downloads(&mut self.router.cx, client);
         self.router.delete_temporary(client, turn);
+        self.router.advise_of_disconnection(client, turn);
+        self.connection_names.forget(client);
         self.router.flow.forget_credit_requests(client);
         let state = self.router.cx.clients.get(client);
         let sessions = state.map(|state| state.sessions.keys().copied());
@@ -79,6 +81,21 @@ impl Engine {
             self.metadata.forget(*session);
         }
         self.router.cx.blocks.forget(client);
+    }
+
+    /// Names a connection, and closes the one that its client had before.
+    pub(super) fn supersede(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: Arc<str>,
+        turn: &mut Turn<'_>,
+    ) {
+        let user = self.router.cx.user_of(from, session);
+        if let Some(former) = self.connection_names.claim(from, (user, name)) {
+            turn.events.push((former, Event::Stopping));
+            self.disconnected(former, turn);
+        }
     }
 
     /// Notifies all clients that the broker is stopping.

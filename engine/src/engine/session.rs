@@ -124,6 +124,20 @@ impl Engine {
                 } = &mut self.router;
                 flow.request_credit(cx, pages, from, request, ticket, turn);
             }
+            SessionCommand::Supersede(name) => self.supersede(from, id, name, turn),
+            SessionCommand::AddProducer(producer) => {
+                let most = self.router.cx.settings.limits.consumers;
+                let session = self.router.cx.session_mut(from, id);
+                if let Some(session) = session.filter(|session| session.producers.len() < most) {
+                    let since = turn.now.wall;
+                    session.producers.insert(producer.id, (*producer, since));
+                }
+            }
+            SessionCommand::RemoveProducer(producer) => {
+                if let Some(session) = self.router.cx.session_mut(from, id) {
+                    session.producers.remove(&producer);
+                }
+            }
             SessionCommand::Open { .. } | SessionCommand::Close(_) | SessionCommand::Lose => {}
         }
     }

@@ -31,6 +31,8 @@ pub struct Consumer {
     pub no_local: bool,
     /// Consumers with a higher priority are served first.
     pub priority: i8,
+    /// Whether it has requested all messages of the queue.
+    pub(super) is_exclusive: bool,
     /// The remaining credit.
     pub credit: Credit,
     /// How deliveries are settled.
@@ -86,6 +88,7 @@ impl Consumer {
             selector,
             no_local,
             priority,
+            is_exclusive: false,
             credit,
             settling: Settling::ByDelivery,
             client_session: None,

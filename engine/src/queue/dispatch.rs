@@ -116,7 +116,9 @@ impl Queue {
         self.scanning.remove(&key);
         self.cursor.ahead.leave(key);
         self.set_available(key, consumer.priority, false);
-        self.exclusive = self.exclusive.filter(|exclusive| *exclusive != key);
+        if self.exclusive == Some(key) {
+            self.choose_exclusive();
+        }
         self.free_groups(key);
         if self.consumers.is_empty() {
             self.delay_after_last_consumer();

@@ -112,6 +112,8 @@ pub struct Queue {
     pub owner: Option<ConnectionId>,
     /// Whether the queue comes from the configuration.
     pub configured: bool,
+    /// Whether management shows it as internal, until the broker stops.
+    pub(crate) internal: bool,
     /// The parsed options.
     pub options: queue_options::QueueOptions,
     /// Parsed filter; `None`: everything enters.
@@ -133,7 +135,7 @@ pub struct Queue {
     pub cursor: PageCursor,
     pub(crate) pauses: Pauses,
     dispatch_delay: DispatchDelay,
-    /// The consumer of an exclusive queue.
+    /// The consumer that receives all messages.
     exclusive: Option<ConsumerKey>,
     groups: Option<Box<Groups>>,
     values: Option<Box<LastValues>>,
@@ -182,6 +184,7 @@ impl Queue {
             temporary: false,
             owner: None,
             configured: false,
+            internal: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,
             filter_broken,
@@ -253,7 +256,7 @@ impl Queue {
         if self.consumers.is_empty() {
             self.pauses.dispatch_delay = self.options.consumers_before_dispatch > 0;
         }
-        self.exclusive = self.exclusive.filter(|_| self.options.exclusive);
+        self.end_exclusive_option();
         let by_message = !self.options.exclusive && !self.options.non_destructive;
         if !by_message || self.options.group_buckets == Some(0) {
             self.groups = None;

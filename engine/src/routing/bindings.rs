@@ -148,7 +148,11 @@ impl Router {
         record.temporary &= auto_created;
         let id = record.id;
         if existing.as_ref() != Some(&record) {
-            self.cx.commit(from, &[Record::Address(record)], true, turn);
+            let unit = [Record::Address(record.clone())];
+            self.cx.commit(from, &unit, true, turn);
+        }
+        if !existing.as_ref().is_some_and(|before| before.multicast) {
+            self.advise_of_address(from, &record, false, turn);
         }
         if existing.is_none() {
             self.deploy_retroactive(id, turn);
@@ -296,6 +300,7 @@ impl Router {
         }
         self.start_retroactive_copy(id, turn);
         self.notify_of_binding(id, true, turn);
+        self.advise_of_queue(from, id, false, turn);
         id
     }
 
@@ -318,9 +323,11 @@ impl Router {
             }
             let event = Event::Detached(consumer, refusal.clone());
             turn.events.push((client, event));
+            self.advise_of_closed_consumer((client, consumer), turn);
         }
         self.cx.clear_alarm(id);
         self.notify_of_binding(id, false, turn);
+        self.advise_of_queue(from, id, true, turn);
         if durable {
             self.cx
                 .commit(from, &[Record::QueueRemoved(id)], true, turn);
@@ -371,12 +378,36 @@ impl Router {
         turn: &mut Turn<'_>,
     ) {
         let address = self.cx.state.addresses.get(id);
-        let name = address.map(|address| address.record.name.clone());
+        let record = address.map(|address| address.record.clone());
         self.cx
             .commit(from, &[Record::AddressRemoved(id)], false, turn);
-        if let Some(name) = name {
-            self.undeploy_retroactive(&name, turn);
+        if let Some(record) = record {
+            self.undeploy_retroactive(&record.name, turn);
+            self.advise_of_address(from, &record, true, turn);
         }
+    }
+
+    /// Deletes an address and its queues on a client's request.
+    pub(super) fn delete_address_of(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        self.cx
+            .authorize(from, session, Permission::DeleteAddress, name)?;
+        let address = self.cx.state.addresses.named(name);
+        let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
+        let id = address.record.id;
+        for queue in address.queues.clone() {
+            self.delete_queue(Some(from), queue, turn);
+        }
+        // A temporary address was deleted with its last queue.
+        if self.cx.state.addresses.get(id).is_some() {
+            self.delete_address(Some(from), id, turn);
+        }
+        Ok(())
     }
 }
 

@@ -73,6 +73,7 @@ impl Router {
             self.end_with_last_consumer(from, id);
         } else if create.temporary {
             self.end_with_connection(from, id);
+            self.advise_of_temporary(id, turn);
         }
         Ok(())
     }

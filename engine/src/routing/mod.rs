@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Routing and bindings: the queues that a message goes to, and the creation and deletion of addresses and queues.
 
+mod advisory;
 mod auto_delete;
 pub(crate) mod bindings;
 mod choose;
@@ -10,6 +11,7 @@ mod divert;
 mod named;
 pub(crate) mod notification;
 mod on_behalf;
+mod presence;
 mod resource;
 mod retain;
 pub(crate) mod retroactive;
@@ -17,6 +19,7 @@ mod routed;
 mod stamp;
 mod target;
 mod temporary;
+mod temporary_watch;
 pub(crate) mod undelivered;
 
 use std::collections::VecDeque;
@@ -46,8 +49,10 @@ use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
 use divert::Diverted;
 use named::take_named;
+use presence::Presences;
 use retroactive::RetroactiveCopy;
 use routed::Chosen;
+use temporary_watch::TemporaryWatch;
 
 pub(crate) use routed::Routed;
 
@@ -66,6 +71,8 @@ pub(crate) struct Router {
     diverts: Diverts,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
+    presences: Presences,
+    temporary: TemporaryWatch,
 }
 
 /// The destination of a message: an address and, for an FQQN, one of its queues.
@@ -95,6 +102,8 @@ impl Router {
             flow: FlowControl::default(),
             purges: Purges::default(),
             retroactive: VecDeque::new(),
+            presences: Presences::default(),
+            temporary: TemporaryWatch::default(),
         }
     }
 

@@ -42,6 +42,9 @@ impl Router {
             ResourceCommand::DeleteQueue { queue } => {
                 self.delete_queue_of(from, session, queue, turn)
             }
+            ResourceCommand::DeleteAddress { address } => {
+                self.delete_address_of(from, session, address, turn)
+            }
             ResourceCommand::QueryQueue { queue } => {
                 let answer = Answer::Queue(self.queue_facts(queue));
                 let event = Event::Answer(ticket, Box::new(answer));

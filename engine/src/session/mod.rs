@@ -2,6 +2,7 @@
 //! The engine's state of a connection: its sessions, consumers, transactions and transfers.
 
 pub(crate) mod blocks;
+pub(crate) mod connection_names;
 pub(crate) mod facts;
 pub(crate) mod metadata;
 pub(crate) mod transaction;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::name::split_fqqn;
+use hind_model::command::Producer;
 use hind_model::event::Refusal;
 use hind_model::id::{
     AddressId, ClientSessionId, ConsumerId, DownloadId, QueueId, SessionId, TransactionId, UploadId,
@@ -86,6 +88,8 @@ pub struct Session {
     pub metadata: BTreeMap<Arc<str>, Arc<str>>,
     /// Whether delivery to its consumers is stopped.
     pub stopped: bool,
+    /// The producers that the client has declared, each with its creation time in ms since 1970.
+    pub(crate) producers: BTreeMap<u64, (Producer, u64)>,
     granted: Option<(Permission, Arc<str>)>,
     /// Whether it is exempt from permission checks.
     trusted: bool,
@@ -102,6 +106,7 @@ impl Session {
             branch_timeout: None,
             metadata: BTreeMap::new(),
             stopped: false,
+            producers: BTreeMap::new(),
             granted: None,
         }
     }

@@ -290,7 +290,7 @@ impl Connection {
                 }
             }
             // MQTT issues no queries.
-            Event::Answer(..) => {}
+            Event::Answer(..) | Event::Temporary(_) => {}
         }
     }
 

@@ -24,7 +24,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
         of.cx.state.duplicates.len(&of.at.record.name).into()
     }),
     get("getId", |of| of.at.record.id.0.into()),
-    get("isInternal", |_| false.into()),
+    get("isInternal", |of| of.at.internal.into()),
     get("getMaxPageReadBytes", |of| {
         or_none(of.at.settings.max_read_page_bytes)
     }),

@@ -9,7 +9,9 @@ use super::operation;
 use crate::management::Close;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
-use crate::management::view::clients::{connection_rows, consumer_rows, session_rows};
+use crate::management::view::clients::{
+    connection_rows, consumer_rows, producer_rows, session_rows,
+};
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, List, PRODUCERS, SESSIONS, SessionRow,
 };
@@ -32,8 +34,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         "listProducers",
         &[Text, Number, Number],
         |call, (), with| {
-            let sending = |row: &SessionRow| row.connection.sends_to.is_some();
-            let rows: Vec<_> = session_rows(&call.router.cx).filter(sending).collect();
+            let rows: Vec<_> = producer_rows(&call.router.cx).collect();
             call.list(&PRODUCERS, &rows, with)
         },
     ),

@@ -298,7 +298,7 @@ pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Js
         ("configuration-managed", queue.configured.into()),
         ("temporary", queue.temporary.into()),
         ("auto-create-address", creates_address.into()),
-        ("internal", false.into()),
+        ("internal", queue.internal.into()),
         ("transient", false.into()),
         ("auto-created", queue.record.auto_created.into()),
         ("fqqn", is_fqqn.into()),

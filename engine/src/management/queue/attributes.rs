@@ -78,7 +78,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
         of.at.options.group_rebalance_pause_dispatch.into()
     }),
     get("getID", |of| of.at.id().0.into()),
-    get("isInternalQueue", |_| false.into()),
+    get("isInternalQueue", |of| of.at.internal.into()),
     get("isLastValue", |of| of.at.options.last_value.into()),
     get("getLastValueKey", |of| {
         of.at.options.last_value_key.as_ref().into()

@@ -25,7 +25,7 @@ pub(in crate::management) struct ConnectionRow {
     pub users: String,
     pub client_id: Option<Arc<str>>,
     pub sessions: usize,
-    /// The address that it last sent to.
+    /// The address that it last sent to, unless its protocol declares producers.
     pub sends_to: Option<Arc<str>>,
 }
 
@@ -37,7 +37,18 @@ pub(in crate::management) struct SessionRow {
     pub user: Arc<str>,
     pub since: u64,
     pub consumers: usize,
+    pub producers: usize,
     pub metadata: BTreeMap<Arc<str>, Arc<str>>,
+}
+
+/// A producer: one that an OpenWire client has declared, or a session of another connection that has sent a message.
+#[derive(Clone, Debug)]
+pub(in crate::management) struct ProducerRow {
+    pub session: Arc<SessionRow>,
+    pub id: String,
+    pub name: Option<Arc<str>>,
+    pub address: Arc<str>,
+    pub since: u64,
 }
 
 /// A consumer.
@@ -65,6 +76,7 @@ impl ConnectionRow {
         match self.facts.protocol {
             "AMQP" => "ActiveMQProtonRemotingConnection",
             "MQTT" => "MQTTConnection",
+            "OPENWIRE" => "OpenWireConnection",
             "STOMP" => "StompConnection",
             _ => "RemotingConnectionImpl",
         }
@@ -137,9 +149,7 @@ pub(in crate::management) const SESSIONS: List<SessionRow> = List {
         column("validatedUser", Text, |of| (&of.at.user).into()),
         column("creationTime", Text, |of| date(of.at.since).into()),
         column("consumerCount", Plain, |of| of.at.consumers.into()),
-        column("producerCount", Plain, |of| {
-            usize::from(of.at.connection.sends_to.is_some()).into()
-        }),
+        column("producerCount", Plain, |of| of.at.producers.into()),
         column("connectionID", Text, |of| of.at.connection.id.0.into()),
         column("clientID", Text, |of| {
             of.at.connection.client_id.as_ref().into()
@@ -197,28 +207,25 @@ pub(in crate::management) const CONSUMERS: List<ConsumerRow> = List {
     sorted_by: "id",
 };
 
-/// A producer is a session whose connection has sent a message.
-pub(in crate::management) const PRODUCERS: List<SessionRow> = List {
+pub(in crate::management) const PRODUCERS: List<ProducerRow> = List {
     columns: &[
-        column("id", Text, |of| of.at.name().into()),
-        column("name", Text, |_| Json::Null),
-        column("session", Text, |of| of.at.name().into()),
+        column("id", Text, |of| of.at.id.as_str().into()),
+        column("name", Text, |of| of.at.name.as_ref().into()),
+        column("session", Text, |of| of.at.session.name().into()),
         column("clientID", Text, |of| {
-            of.at.connection.client_id.as_ref().into()
+            of.at.session.connection.client_id.as_ref().into()
         }),
-        column("user", Text, |of| (&of.at.user).into()),
-        column("validatedUser", Text, |of| (&of.at.user).into()),
+        column("user", Text, |of| (&of.at.session.user).into()),
+        column("validatedUser", Text, |of| (&of.at.session.user).into()),
         column("protocol", Text, |of| {
-            of.at.connection.facts.protocol.into()
+            of.at.session.connection.facts.protocol.into()
         }),
-        column("address", Text, |of| {
-            of.at.connection.sends_to.as_ref().into()
-        }),
+        column("address", Text, |of| (&of.at.address).into()),
         column("localAddress", Text, |of| {
-            of.at.connection.facts.local().into()
+            of.at.session.connection.facts.local().into()
         }),
         column("remoteAddress", Text, |of| {
-            of.at.connection.facts.remote().into()
+            of.at.session.connection.facts.remote().into()
         }),
         column("creationTime", Text, |of| of.at.since.into()),
     ],
@@ -242,7 +249,9 @@ pub(in crate::management) fn connection_rows(cx: &Context) -> impl Iterator<Item
             users: users.into_iter().collect::<Vec<_>>().join(","),
             client_id: client_ids.next(),
             sessions: client.sessions.len(),
-            sends_to: client.last_address.as_ref().map(|(name, _)| name.clone()),
+            sends_to: (client.last_address.as_ref())
+                .filter(|_| client.facts.protocol != "OPENWIRE")
+                .map(|(name, _)| name.clone()),
         }
     })
 }
@@ -260,7 +269,37 @@ pub(in crate::management) fn session_rows(cx: &Context) -> impl Iterator<Item = 
             since: session.since,
             metadata: session.metadata.clone(),
             consumers: cx.consumers_of(connection.id, *id).count(),
+            producers: session.producers.len() + usize::from(connection.sends_to.is_some()),
         })
+    })
+}
+
+/// All producers.
+pub(in crate::management) fn producer_rows(cx: &Context) -> impl Iterator<Item = ProducerRow> {
+    session_rows(cx).flat_map(move |session| {
+        let session = Arc::new(session);
+        let inferred = session.connection.sends_to.clone();
+        let inferred = inferred.map(|address| ProducerRow {
+            session: session.clone(),
+            id: session.name(),
+            name: None,
+            address,
+            since: session.since,
+        });
+        let client = cx.clients.get(session.connection.id);
+        let declared = client.and_then(|client| client.sessions.get(&session.id));
+        let declared = declared.into_iter().flat_map(|it| it.producers.values());
+        let declared = declared.map(move |(producer, since)| ProducerRow {
+            session: session.clone(),
+            id: format!("{}-{}", session.name(), producer.id),
+            name: Some(producer.name.clone()),
+            address: producer
+                .address
+                .clone()
+                .unwrap_or_else(|| "ANONYMOUS".into()),
+            since: *since,
+        });
+        inferred.into_iter().chain(declared)
     })
 }
 
