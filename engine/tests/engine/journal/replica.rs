@@ -233,13 +233,13 @@ fn a_record_out_of_sequence_is_refused_and_changes_nothing() {
     replica.follow(batches[0].clone()).expect("goes on");
     let before = (replica.storage.appended(), replica.model.clone());
     for (wrong, what) in [
-        (batches[2].clone(), "come next"),
-        (batches[0].clone(), "come next"),
-        (batches[1].slice(..batches[1].len() - 8), "whole record"),
-        (batches[1].slice(8..), "whole record"),
+        (batches[2].clone(), "out of sequence"),
+        (batches[0].clone(), "out of sequence"),
+        (batches[1].slice(..batches[1].len() - 8), "is incomplete"),
+        (batches[1].slice(8..), "is incomplete"),
         (
             [&batches[1][..], &batches[3][..]].concat().into(),
-            "come next",
+            "out of sequence",
         ),
     ] {
         let refused = replica.follow(wrong).expect_err("is refused");
