@@ -100,9 +100,9 @@ def client(hind, primary, backup, command, *more):
     both = ",".join(f"tcp://127.0.0.1:{broker.port('core')}" for broker in [primary, backup])
     words = [hind, command, "--url", f"({both})?ha=true&initialConnectAttempts=-1&reconnectAttempts=-1", "--user", USER, "--password", PASSWORD,
              "--destination", "queue://kept", "--message-count", "10", *more]
-    done = subprocess.run(words, capture_output=True, text=True, timeout=SECONDS, check=True)
-    if "10 messages" not in done.stdout:
-        raise BrokerFailure(f"{command}: {done.stdout}")
+    done = subprocess.run(words, capture_output=True, text=True, timeout=SECONDS, check=False)
+    if done.returncode != 0 or "10 messages" not in done.stdout:
+        raise BrokerFailure(f"{command}: {done.stdout}{done.stderr}")
 
 
 class JavaStandby(Standby):

@@ -167,7 +167,7 @@ impl Broker {
         };
         let mut session = opened?;
         if let Some(client_id) = &self.client_id {
-            session.identify(client_id, true)?;
+            session.retry(|session| session.identify(client_id, true))?;
         }
         if IN_SHELL.load(Ordering::Relaxed) && remembered().is_none() {
             remember(Some(Remembered {
@@ -198,7 +198,7 @@ impl Broker {
     pub fn open_another(&self, mode: Mode) -> Result<Session, Error> {
         let mut session = Session::open(&self.url, &self.login, mode)?;
         if let Some(client_id) = &self.client_id {
-            session.identify(client_id, false)?;
+            session.retry(|session| session.identify(client_id, false))?;
         }
         Ok(session)
     }

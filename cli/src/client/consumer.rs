@@ -162,8 +162,10 @@ impl Consumer {
 
     fn recover(&mut self, session: &mut Session, failure: Error) -> Result<(), Error> {
         session.recover(failure)?;
-        self.create(session)?;
-        session.start()
+        session.retry(|session| {
+            self.create(session)?;
+            session.start()
+        })
     }
 
     fn receive_until(
@@ -281,11 +283,14 @@ impl Consumer {
     /// # Errors
     /// The connection is gone.
     pub fn close(self, session: &mut Session) -> Result<(), Error> {
-        session.flush()?;
-        let close = CloseConsumer {
+        let close = Packet::CloseConsumer(CloseConsumer {
             consumer_id: self.id,
-        };
-        session.ask(&Packet::CloseConsumer(close)).map(drop)
+        });
+        match session.flush().and_then(|()| session.ask(&close)) {
+            // The consumer has ended with its connection; closing the session reports that.
+            Err(failure) if session.survives(&failure) => Ok(()),
+            closed => closed.map(drop),
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 use super::connection::{Connection, Login, SessionFlags};
 use super::wire::VERSION;
 use super::{BrokerUrl, Error};
+use crate::terminal;
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::packet::connection::{Exception, NullResponse};
 use hind_core::codec::packet::consumer::Acknowledge;
@@ -171,7 +172,16 @@ impl Session {
     /// Closes the session after the broker has processed everything.
     pub fn close(mut self) -> Result<(), Error> {
         self.write_acknowledgements();
-        self.ask(&Packet::CloseSession(())).map(drop)
+        match self.ask(&Packet::CloseSession(())) {
+            Err(failure) if self.survives(&failure) && self.unconfirmed.is_empty() => {
+                terminal::warn(format_args!(
+                    "The session was not closed in order: {failure}. The last acknowledgements and non-persistent messages may \
+                     not have reached the broker."
+                ));
+                Ok(())
+            }
+            closed => closed.map(drop),
+        }
     }
 
     /// Sends a request and waits for its answer.
@@ -397,14 +407,42 @@ impl Session {
         self.url().reconnect_attempts != 0 && self.mode == Mode::AutoCommit
     }
 
-    /// After a failure: finds a broker again, sends it what was not confirmed, and goes on; if that is wanted.
+    /// Whether this failure is answered by reconnecting.
+    pub(super) fn survives(&self, failure: &Error) -> bool {
+        failure.is_about_connection() && self.is_resumable()
+    }
+
+    /// Runs `step`, and again on a new connection whenever the connection is lost and the URL allows reconnecting.
     ///
     /// # Errors
-    /// The failure itself, if nothing can be done about it.
-    pub(super) fn recover(&mut self, failure: Error) -> Result<(), Error> {
-        if !failure.is_about_connection() || !self.is_resumable() {
-            return Err(failure);
+    /// Any other failure of `step`, or reconnecting has failed.
+    pub fn retry<T>(
+        &mut self,
+        mut step: impl FnMut(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        loop {
+            match step(self) {
+                Err(failure) => self.recover(failure)?,
+                done => return done,
+            }
         }
+    }
+
+    /// Reconnects after a lost connection, if the URL allows it, and repeats the unconfirmed sends.
+    ///
+    /// # Errors
+    /// The failure itself, if reconnecting cannot help, or the failure to reconnect.
+    pub(super) fn recover(&mut self, mut failure: Error) -> Result<(), Error> {
+        while self.survives(&failure) {
+            match self.reconnect() {
+                Ok(()) => return Ok(()),
+                Err(next) => failure = next,
+            }
+        }
+        Err(failure)
+    }
+
+    fn reconnect(&mut self) -> Result<(), Error> {
         let (connection, channel) = self.connection.again(self.mode.flags())?;
         self.connection = connection;
         self.channel = channel;
@@ -414,7 +452,7 @@ impl Session {
         self.acknowledged.clear();
         self.credits.clear();
         self.out.clear();
-        if let Some(client_id) = self.client_id.take() {
+        if let Some(client_id) = self.client_id.clone() {
             self.identify(&client_id, true)?;
         }
         for sent in &self.unconfirmed {

@@ -4,7 +4,7 @@
 use crate::client::message_file::Export;
 use crate::client::messages::{self, SHOWN_MAX, id, join, json_line, print_elapsed, title};
 use crate::client::{
-    Consumer, ConsumerOptions, Delivery, Destination, Session, Subscription, filter,
+    self, Consumer, ConsumerOptions, Delivery, Destination, Session, Subscription, filter,
 };
 use crate::failure::{Failure, Outcome};
 use crate::{print_line, terminal};
@@ -89,7 +89,7 @@ impl Worker {
         self.print(format_args!(
             "wait {timeout} until {count} messages are consumed"
         ));
-        let mut consumer = self.subscribe(&mut session)?;
+        let mut consumer = session.retry(|session| self.subscribe(session))?;
         session.start()?;
         let start = Instant::now();
         self.receive_all(&mut session, &mut consumer)?;
@@ -108,7 +108,7 @@ impl Worker {
         Ok(received)
     }
 
-    fn subscribe(&self, session: &mut Session) -> Result<Consumer, Failure> {
+    fn subscribe(&self, session: &mut Session) -> Result<Consumer, client::Error> {
         let filter = self.arguments.filter.as_deref().map(filter);
         // Artemis's command names the subscription after its thread, too.
         let subscription = if self.arguments.durable {
@@ -127,7 +127,7 @@ impl Worker {
             filter,
             browse: false,
         };
-        Ok(Consumer::open(session, options)?)
+        Consumer::open(session, options)
     }
 
     fn receive_all(&mut self, session: &mut Session, consumer: &mut Consumer) -> Outcome {

@@ -102,7 +102,7 @@ struct Worker {
 
 impl Worker {
     fn run(&self, mut session: Session) -> Result<u64, Failure> {
-        let address = self.destination.prepare(&mut session)?;
+        let address = session.retry(|session| self.destination.prepare(session))?;
         let mut producer = Producer::open(&mut session, &address)?;
         if !self.arguments.json {
             print_line!("{} Started to calculate elapsed time ...\n", self.name);

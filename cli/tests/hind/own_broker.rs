@@ -3,7 +3,10 @@
 
 use crate::program::{Done, Place, run};
 use crate::run::{Running, place};
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::Stdio;
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 /// A broker, and commands that know where it is.
@@ -193,6 +196,77 @@ fn a_load_is_measured_and_written_down() {
         rated.contains("--- aggregated delay send time: mean: "),
         "{rated}"
     );
+}
+
+/// A proxy to `port` that breaks its first connection instead of forwarding the client's write number `cut`. Returns its
+/// own port, and a channel that reports the break.
+fn breaking_proxy(port: u16, cut: usize) -> (u16, mpsc::Receiver<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let own_port = listener.local_addr().expect("bound").port();
+    let (report, broken) = mpsc::channel();
+    std::thread::spawn(move || {
+        let mut writes = cut;
+        for mut client in listener.incoming().flatten() {
+            let mut broker = TcpStream::connect(("127.0.0.1", port)).expect("the broker listens");
+            let mut from = broker.try_clone().expect("a socket");
+            let mut to = client.try_clone().expect("a socket");
+            std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+            let mut buffer = [0; 65_536];
+            for number in 0.. {
+                let length = client.read(&mut buffer).unwrap_or(0);
+                if length > 0 && number == writes {
+                    report.send(()).expect("the test waits");
+                }
+                if length == 0 || number == writes || broker.write_all(&buffer[..length]).is_err() {
+                    break;
+                }
+            }
+            // Either side may have closed already.
+            let _ = (
+                client.shutdown(Shutdown::Both),
+                broker.shutdown(Shutdown::Both),
+            );
+            writes = usize::MAX;
+        }
+    });
+    (own_port, broken)
+}
+
+#[test]
+fn producer_and_consumer_survive_a_broken_connection_at_every_request() {
+    let served = Served::start();
+    for cut in 0.. {
+        let mut breaks = 0;
+        for command in ["producer", "consumer"] {
+            let (port, broken) = breaking_proxy(served.broker.port, cut);
+            let url = format!(
+                "tcp://127.0.0.1:{port}?initialConnectAttempts=-1&reconnectAttempts=-1&retryInterval=10"
+            );
+            let queue = format!("q{cut}");
+            let words = [
+                command,
+                "--destination",
+                &queue,
+                "--message-count",
+                "1",
+                "--url",
+                &url,
+            ];
+            let mut run = served
+                .place
+                .command(env!("CARGO_BIN_EXE_hind").as_ref(), &words);
+            let output = run.output().expect("it starts");
+            assert!(
+                output.status.success(),
+                "{command}, write {cut}: {output:?}"
+            );
+            breaks += broken.try_iter().count();
+        }
+        if breaks == 0 {
+            assert!(cut > 4, "only {cut} writes were broken");
+            return;
+        }
+    }
 }
 
 #[test]
