@@ -6,3 +6,10 @@
 #![forbid(unsafe_code)]
 
 pub mod codec;
+mod convert;
+mod destination;
+mod download;
+mod options;
+mod upload;
+
+pub use options::Options;

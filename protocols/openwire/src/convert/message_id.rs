@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The id of a message: its text in the engine, and the structure that a consumer gets.
+//!
+//! A client compares only the producer and the sequence number, and a `failover:` client discards a message if it has seen
+//! that pair. So the pair must be the same in every delivery of a message, and differ between messages.
+
+use std::fmt::Write;
+use std::sync::Arc;
+
+use hind_model::message::Message;
+use hind_model::message::properties::NATIVE_MESSAGE_ID;
+
+use crate::codec::{MessageId, ProducerId};
+
+/// The first wire format version in which an id has a text of its own.
+const TEXT_VIEW_SINCE: u8 = 10;
+
+/// The producer and the sequence number as the Java client prints them, if the id has a producer.
+pub(super) fn key(id: &MessageId) -> Option<String> {
+    let producer = id.producer_id.as_ref()?;
+    let mut key = String::with_capacity(producer.connection_id.len() + 24);
+    write!(key, "{producer}:{}", id.producer_sequence_id).ok()?;
+    Some(key)
+}
+
+/// Parses `connection:session:producer`.
+pub(super) fn parse_producer(text: &str) -> Option<ProducerId> {
+    let (rest, value) = split_number(text)?;
+    let (connection_id, session_id) = split_number(rest)?;
+    Some(ProducerId {
+        connection_id: connection_id.into(),
+        value,
+        session_id,
+    })
+}
+
+fn split_number(text: &str) -> Option<(&str, i64)> {
+    let (rest, number) = text.rsplit_once(':')?;
+    Some((rest, number.parse().ok()?))
+}
+
+/// The id that the producer gave the message, if it came over OpenWire. `key` is the stored [`key`].
+///
+/// A client of another protocol that sends a received message on copies that property, but it sends a new message.
+pub(super) fn of_producer(message: &Message, key: Option<&str>) -> Option<MessageId> {
+    let key = key.filter(|_| message.original.is_none() && message.user_id.as_deref() == key)?;
+    let (producer, producer_sequence_id) = split_number(key)?;
+    Some(MessageId {
+        producer_id: Some(parse_producer(producer)?),
+        producer_sequence_id,
+        ..MessageId::default()
+    })
+}
+
+/// The id for a consumer: the producer's, or else one that is made from the engine's.
+///
+/// A copy gets the latter as well, because one queue may receive several copies of a message: the dead letters of all
+/// subscriptions, for example. Its text stays the `JMSMessageID` that the producer saw.
+pub(super) fn for_consumer(
+    message: &Message,
+    of_producer: Option<MessageId>,
+    broker_id: &str,
+    version: u8,
+) -> MessageId {
+    // Older Java clients cannot track a sequence number above this.
+    const SEQUENCE_MAX: u64 = i32::MAX as u64;
+    if let Some(id) = of_producer.filter(|_| version < TEXT_VIEW_SINCE || !message.is_copy()) {
+        return id;
+    }
+    MessageId {
+        text_view: text(message),
+        producer_id: Some(ProducerId {
+            connection_id: ["ID:", broker_id, ":-1"].concat().into(),
+            value: (message.id.0 / SEQUENCE_MAX).cast_signed(),
+            session_id: -1,
+        }),
+        producer_sequence_id: (message.id.0 % SEQUENCE_MAX).cast_signed(),
+        broker_sequence_id: 0,
+    }
+}
+
+/// The sender's id for the message. That of AMQP names its type, so that a reply can repeat it as its correlation id.
+fn text(message: &Message) -> Option<Arc<str>> {
+    if message.original.is_none() {
+        return message.user_id.clone();
+    }
+    match message.properties.text(NATIVE_MESSAGE_ID) {
+        Some(id) => Some(id.into()),
+        None => message.native_id().map(Arc::from),
+    }
+}
