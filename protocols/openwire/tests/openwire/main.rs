@@ -1,0 +1,5 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Tests of the codec, against recorded traffic and malformed input, and of the connection, between a scripted client and a
+//! scripted engine.
+
+mod codec;
