@@ -193,3 +193,6 @@ fn source(
         (_, transcoder) => protocol::Download::converting(id, delivery, transcoder, commands),
     }
 }
+
+#[cfg(test)]
+mod tests;

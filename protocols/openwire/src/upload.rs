@@ -317,3 +317,6 @@ impl Body {
         self.window.as_ref().is_some_and(UploadWindow::must_wait)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -177,8 +177,12 @@ impl Compound {
     fn count(&self, from: &mut Cursor<'_>, out: &mut BytesMut) -> Result<u32, DecodeError> {
         let to_core = self.direction == Direction::ToCore;
         let has_count = to_core || from.bool()?;
-        // OpenWire has -1 for a null map.
-        let count = if has_count { from.i32()?.max(0) } else { 0 };
+        let count = match if has_count { from.i32()? } else { 0 } {
+            count @ 0.. => count,
+            // OpenWire's null map.
+            _ if to_core => 0,
+            negative => return Err(DecodeError::Length(negative)),
+        };
         if to_core {
             out.put_u8(u8::from(count > 0));
         }
