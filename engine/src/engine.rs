@@ -42,6 +42,7 @@ use crate::storage::record::Record;
 use crate::storage::{Liveness, Position};
 use crate::terminus::Termini;
 use crate::transaction::Transactions;
+use crate::transaction::keep::{count_attempt, keep_on_rollback};
 use crate::transaction::withdraw::withdraw_deliveries;
 
 pub use crate::turn::Turn;
@@ -254,6 +255,10 @@ impl Engine {
                 router.cx.answer(from, reject.ticket, result, turn);
             }
             ConsumerCommand::Exclusive => make_exclusive(&mut router.cx, (from, id)),
+            ConsumerCommand::KeepOnRollback => keep_on_rollback(&mut router.cx, (from, id)),
+            ConsumerCommand::CountAttempt(delivery) => {
+                count_attempt(&mut router.cx, (from, id), delivery)
+            }
             ConsumerCommand::Decline(delivery) => {
                 decline_delivery(&mut router.cx, from, id, delivery)
             }

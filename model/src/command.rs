@@ -294,6 +294,11 @@ pub enum ConsumerCommand {
     /// Requests all messages of the queue for this consumer. Of several such consumers the oldest with the highest priority
     /// is served. Ignored for a browser.
     Exclusive,
+    /// The client redelivers by itself after a rollback. Deliveries that were settled in a transaction return to this consumer
+    /// when a client's command rolls it back, and [`Concluded`](crate::event::Event::Concluded) reports the end of each.
+    KeepOnRollback,
+    /// Counts a failed attempt of an unsettled delivery, which stays with the consumer.
+    CountAttempt(DeliveryId),
     /// Prevents the redelivery of this message to this consumer, whatever its outcome. Must precede the `Settle`.
     Decline(DeliveryId),
     /// Deliveries from now on are settled [by delivery](Settling::ByDelivery).

@@ -55,8 +55,33 @@ pub enum Event {
     Topology(Arc<Topology>),
     /// Temporary destinations that the connection watches have changed.
     Temporary(Arc<TemporaryChanges>),
+    /// A transaction has ended that held deliveries of a consumer with
+    /// [`KeepOnRollback`](crate::command::ConsumerCommand::KeepOnRollback).
+    Concluded(Box<Concluded>),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
+}
+
+/// The deliveries of one consumer whose transaction has ended.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Concluded {
+    /// The consumer.
+    pub consumer: ConsumerId,
+    /// The deliveries, in any order.
+    pub deliveries: Vec<DeliveryId>,
+    /// What has become of them.
+    pub conclusion: Conclusion,
+}
+
+/// What the end of a transaction means for the deliveries that were settled in it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Conclusion {
+    /// Their outcome has taken effect.
+    Settled,
+    /// A client's command has rolled it back: they are unsettled again.
+    Kept,
+    /// A timeout or an operator has rolled it back, of which the client knows nothing: they return to their queue.
+    Requeued,
 }
 
 /// The result of a command that returns data.

@@ -77,6 +77,8 @@ fn is_answered(command: &Command) -> bool {
             | ConsumerCommand::SetCredit(_)
             | ConsumerCommand::SettleByDelivery
             | ConsumerCommand::Exclusive
+            | ConsumerCommand::KeepOnRollback
+            | ConsumerCommand::CountAttempt(_)
             | ConsumerCommand::Decline(_) => false,
             ConsumerCommand::Reject(reject) => reject.ticket.is_some(),
             ConsumerCommand::Flush(_) => true,

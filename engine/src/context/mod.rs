@@ -7,16 +7,17 @@ mod clients;
 mod memory;
 mod schedule;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{ConnectionId, MessageId, QueueId, Ticket};
+use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, Ticket};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
 use hind_model::time::Now;
 
+use crate::consumer_key::ConsumerKey;
 use crate::gate::{Gate, Held};
 use crate::recent_map::RecentMap;
 use crate::session::Client;
@@ -53,6 +54,8 @@ pub(crate) struct Context {
     pub expired: Vec<(QueueId, MessageId)>,
     /// Denied permissions that are still to be notified: user, permission and address.
     pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
+    /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
+    pub transacted: BTreeMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
     alarms: BTreeSet<(u64, QueueId)>,
     next_id: u64,
@@ -74,6 +77,7 @@ impl Context {
             to_depage: BTreeSet::new(),
             expired: Vec::new(),
             denied: Vec::new(),
+            transacted: BTreeMap::new(),
             alarms: BTreeSet::new(),
             next_id: 1,
         }

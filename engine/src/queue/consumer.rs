@@ -33,6 +33,8 @@ pub struct Consumer {
     pub priority: i8,
     /// Whether it has requested all messages of the queue.
     pub(super) is_exclusive: bool,
+    /// Whether its deliveries return to it when a client rolls their transaction back.
+    pub(crate) keeps_on_rollback: bool,
     /// The remaining credit.
     pub credit: Credit,
     /// How deliveries are settled.
@@ -89,6 +91,7 @@ impl Consumer {
             no_local,
             priority,
             is_exclusive: false,
+            keeps_on_rollback: false,
             credit,
             settling: Settling::ByDelivery,
             client_session: None,

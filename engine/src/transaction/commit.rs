@@ -10,6 +10,7 @@ use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
 
 use super::Transactions;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
+use super::keep;
 use crate::address::full_policy::Verdict;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
@@ -116,10 +117,12 @@ impl Transactions {
             }
             return Err(refusal);
         }
+        let kept = keep::to_keep(&mut router.cx, key, settle.deliveries);
         let Some(messages) = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?
         else {
             return Ok(());
         };
+        keep::remember(&mut router.cx, key, queue, kept, &messages, turn);
         let operation = Operation::Settle {
             queue,
             messages: messages.into_vec(),

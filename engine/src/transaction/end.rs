@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 
 use hind_model::command::Outcome;
-use hind_model::event::Refusal;
+use hind_model::event::{Conclusion, Refusal};
 use hind_model::id::{ConnectionId, SessionId};
 
+use super::keep;
 use crate::delivery::settle::settle_messages;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
@@ -77,7 +78,13 @@ pub(super) fn apply_operations(
     let mut targets = targets.into_iter();
     let mut routed: Vec<Routed> = Vec::new();
     let mut other = Vec::new();
-    for operation in operations {
+    for mut operation in operations {
+        if let Operation::Settle {
+            queue, messages, ..
+        } = &mut operation
+        {
+            keep::conclude(&mut router.cx, *queue, messages, Conclusion::Settled, turn);
+        }
         match operation {
             Operation::Send(send) => {
                 let target = targets.next().expect("one for each send");
@@ -118,18 +125,22 @@ pub(super) fn apply_operations(
     }
 }
 
-/// Discards the operations. Each delivery that they settled counts as a failed attempt.
+/// Discards the operations. Each delivery that they settled counts as a failed attempt, unless its consumer keeps it.
 pub(crate) fn undo_operations(
     router: &mut Router,
     from: Option<ConnectionId>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) {
+    let conclusion = from.map_or(Conclusion::Requeued, |_| Conclusion::Kept);
     for operation in operations {
         if let Operation::Settle {
-            queue, messages, ..
+            queue,
+            mut messages,
+            ..
         } = operation
         {
+            keep::conclude(&mut router.cx, queue, &mut messages, conclusion, turn);
             settle_messages(router, from, queue, &messages, Outcome::Failed, false, turn);
         }
     }

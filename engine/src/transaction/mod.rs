@@ -6,6 +6,7 @@ mod branches;
 mod commit;
 pub(crate) mod conclude;
 pub(crate) mod end;
+pub(crate) mod keep;
 mod prepare;
 pub(crate) mod withdraw;
 pub mod xa;

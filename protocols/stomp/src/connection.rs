@@ -327,7 +327,11 @@ impl Connection {
                 }
             }
             // STOMP has no stored client sessions and issues no queries.
-            Event::Answer(..) | Event::Attached(..) | Event::TakenOver | Event::Temporary(_) => {}
+            Event::Answer(..)
+            | Event::Attached(..)
+            | Event::TakenOver
+            | Event::Temporary(_)
+            | Event::Concluded(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
         }
