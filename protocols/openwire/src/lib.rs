@@ -1,15 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
-//! OpenWire, the protocol of ActiveMQ Classic's clients, in wire format versions 1 to 12.
+//! OpenWire, the protocol of ActiveMQ Classic's clients, in wire format versions 1 to 12, as a state machine without I/O.
+//! Start with [`Connection`].
+//!
+//! ```text
+//! bytes ─▶ codec ─▶ connection (dispatch by state)
+//!                     ├─ handshake, inactivity   wire format, login, keep-alives
+//!                     └─ client
+//!                          ├─ session, resource  sessions, destinations, unsubscribing
+//!                          ├─ producer           convert; deferred while the destination is full
+//!                          ├─ consumer           source; prefetch for windows, pulls and browsers
+//!                          ├─ acknowledgement    dispatched
+//!                          └─ transaction, xa    replay after a failover
+//! events ─▶ connection ─▶ requests (responses) or delivery (dispatches) ─▶ codec ─▶ bytes
+//! ```
 //!
 //! There is no formal specification. The reference is the traffic recorded between unmodified clients and both Artemis 2.44 and
 //! ActiveMQ Classic 5.18, which the tests replay frame by frame.
 #![forbid(unsafe_code)]
 
+mod acknowledgement;
+mod client;
 pub mod codec;
+mod connection;
+mod consumer;
+mod context;
 mod convert;
+mod deferred;
+mod delivery;
 mod destination;
+mod dispatched;
 mod download;
+mod handshake;
+mod inactivity;
 mod options;
+mod prefetch;
+mod producer;
+mod refusal;
+mod replay;
+mod requests;
+mod resource;
+mod session;
+mod source;
+mod transaction;
 mod upload;
+mod xa;
 
+pub use connection::Connection;
 pub use options::Options;

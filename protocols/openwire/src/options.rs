@@ -124,6 +124,11 @@ impl Options {
         Ok(read)
     }
 
+    /// The broker's name for clients.
+    pub(crate) fn name(&self) -> &Arc<str> {
+        self.broker_name.as_ref().unwrap_or(&self.broker_id)
+    }
+
     fn set(&mut self, key: &str, value: &str) -> Result<(), &'static str> {
         match key {
             "maxInactivityDuration" => self.inactivity_max = millis(value)?,

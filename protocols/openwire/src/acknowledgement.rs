@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Handles `MessageAck`: settles deliveries, and returns their places in the prefetch window.
+//!
+//! The client redelivers by itself after a rollback or `recover`, so such messages stay with their consumer. The engine learns
+//! only of the number of attempts.
+
+use std::ops::Range;
+
+use hind_model::command::{
+    Command, ConsumerCommand, Credit, Deliveries, Outcome, Reject, Settle, TransactionCommand,
+};
+use hind_model::event::{Concluded, Conclusion, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId, TransactionId};
+use smallvec::SmallVec;
+
+use crate::client::Client;
+use crate::codec::{AckType, MessageAck, Throwable};
+use crate::consumer::{Consumer, Consumers};
+use crate::context::Context;
+use crate::dispatched::Named;
+use crate::requests::{Purpose, UNREPORTED};
+
+/// A dead-lettered message stores at most this many bytes of the client's reason.
+const CAUSE_BYTES_MAX: usize = 4096;
+
+/// The settlements for one acknowledgement, each with its engine consumer.
+type Settlements = SmallVec<[(ConsumerId, Deliveries); 2]>;
+
+/// An acknowledgement that the engine has been asked to add to a transaction.
+#[derive(Debug)]
+pub(crate) struct TransactedAck {
+    transaction: TransactionId,
+    deliveries: Vec<(ConsumerId, DeliveryId)>,
+}
+
+impl Client {
+    /// Handles a `MessageAck`. One that cannot be carried out fails its transaction.
+    pub fn acknowledge(&mut self, ack: &MessageAck, cx: &mut Context<'_>) {
+        let settles = outcome(ack.ack_type).is_some();
+        let id = ack.transaction_id.as_ref().filter(|_| settles);
+        let work = id.map(|id| self.transactions.work(id)).transpose();
+        let result = work.and_then(|work| {
+            let transaction = work.map(|work| {
+                work.is_replayed = false;
+                work.id
+            });
+            self.consumers
+                .acknowledge(ack, transaction, cx)
+                .map_err(Throwable::from)
+        });
+        if let Err(exception) = result {
+            if let Some(id) = id {
+                self.transactions.fail(id, self.sessions.root, cx);
+            }
+            // Not a ConnectionError: stale acknowledgements are normal after a failover.
+            cx.send_exception_response(ack.header, exception);
+        }
+    }
+}
+
+/// The outcome that an acknowledgement reports. `None`: its messages stay outstanding.
+const fn outcome(ack_type: AckType) -> Option<Outcome> {
+    match ack_type {
+        AckType::Standard | AckType::Individual | AckType::Unmatched => Some(Outcome::Accepted),
+        AckType::Poison => Some(Outcome::Rejected),
+        AckType::Expired => Some(Outcome::Expired),
+        AckType::Delivered | AckType::Redelivered | AckType::Unknown(_) => None,
+    }
+}
+
+impl Consumers {
+    fn acknowledge(
+        &mut self,
+        ack: &MessageAck,
+        transaction: Option<TransactionId>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Refusal> {
+        if let AckType::Unknown(_) = ack.ack_type {
+            return Err(Refusal::Unknown("type of acknowledgement"));
+        }
+        let consumer = self
+            .key(&ack.consumer_id)
+            .and_then(|key| self.open.get_mut(&key));
+        let consumer = consumer.ok_or(Refusal::Unknown("consumer"))?;
+        let is_strict = transaction.is_some() && !consumer.is_browser;
+        let last = ack.last_message_id.as_ref();
+        let is_own = last.is_some_and(|id| self.sequences.contains(&id.broker_sequence_id));
+        let ranges = match consumer.dispatched.named_by(ack, &self.sequences) {
+            Named::Range(range) => [range, 0..0],
+            Named::Ends(first, last) if !is_strict => [last..last + 1, first..last.min(first + 1)],
+            // Acknowledged before.
+            Named::Nothing if is_own && !(is_strict && consumer.dispatched.has_requeued) => {
+                [0..0, 0..0]
+            }
+            _ => {
+                return Err(Refusal::Unknown(
+                    "message among those dispatched to the consumer",
+                ));
+            }
+        };
+        match outcome(ack.ack_type) {
+            _ if consumer.is_browser => consumer.pass(ranges[0].end, cx),
+            Some(outcome) => {
+                consumer.settle(ack, ranges, outcome, transaction, cx);
+                return Ok(());
+            }
+            None if ack.ack_type == AckType::Delivered => consumer.extend_window(ranges[0].end, cx),
+            None => ranges
+                .into_iter()
+                .for_each(|it| consumer.count_redelivery(it, cx)),
+        }
+        cx.respond(ack.header);
+        Ok(())
+    }
+
+    /// Handles the end of a transaction with deliveries of a consumer.
+    pub fn conclude(&mut self, mut concluded: Concluded) {
+        if let Some((_, consumer)) = self.of_part(concluded.consumer) {
+            concluded.deliveries.sort_unstable();
+            consumer.dispatched.conclude(
+                concluded.consumer,
+                &concluded.deliveries,
+                concluded.conclusion,
+            );
+        }
+    }
+
+    /// Handles an acknowledgement that its transaction has not taken, such as a branch that has timed out. The client does not
+    /// redeliver then, and would cover the messages with its next acknowledgement, so they return to their queue.
+    pub fn ack_refused(&mut self, ack: &TransactedAck, cx: &mut Context<'_>) {
+        let fail = TransactionCommand::Fail(Refusal::Incomplete);
+        cx.submit(Command::Transaction(ack.transaction, fail));
+        for &(part, delivery) in &ack.deliveries {
+            if let Some((_, consumer)) = self.of_part(part) {
+                consumer
+                    .dispatched
+                    .conclude(part, &[delivery], Conclusion::Requeued);
+                let fail = ConsumerCommand::Settle(Settle {
+                    deliveries: Deliveries::One(delivery),
+                    outcome: Outcome::Failed,
+                    transaction: None,
+                    ticket: Some(UNREPORTED),
+                });
+                cx.submit_for(part, fail);
+            }
+        }
+    }
+}
+
+/// Credit that an acknowledgement returns, for each engine consumer.
+#[derive(Default)]
+struct Returned(SmallVec<[(ConsumerId, i64); 2]>);
+
+impl Returned {
+    fn add(&mut self, part: ConsumerId, messages: i64) {
+        match self.0.iter_mut().find(|(id, _)| *id == part) {
+            Some((_, sum)) => *sum += messages,
+            None => self.0.push((part, messages)),
+        }
+    }
+
+    fn grant(self, consumer: &mut Consumer, cx: &mut Context<'_>) {
+        for (id, messages) in self.0 {
+            if let Some(part) = consumer.part(id) {
+                part.grant(messages, cx);
+            }
+        }
+    }
+}
+
+impl Consumer {
+    /// Returns the credit of the dispatches before `end`, which have left the client's prefetch buffer.
+    fn extend_window(&mut self, end: usize, cx: &mut Context<'_>) {
+        let mut returned = Returned::default();
+        let newest_first = self.dispatched.list.range_mut(..end).rev();
+        for dispatch in newest_first.take_while(|it| !it.is_credited) {
+            dispatch.is_credited = true;
+            returned.add(dispatch.part, 1);
+        }
+        returned.grant(self, cx);
+    }
+
+    /// Forgets a browser's dispatches before `end`.
+    fn pass(&mut self, end: usize, cx: &mut Context<'_>) {
+        self.extend_window(end, cx);
+        self.dispatched.list.drain(..end);
+    }
+
+    /// Counts a failed attempt. The first is counted when the consumer closes or is lost.
+    fn count_redelivery(&mut self, range: Range<usize>, cx: &mut Context<'_>) {
+        for dispatch in self.dispatched.list.range_mut(range) {
+            if std::mem::replace(&mut dispatch.is_redelivered, true) {
+                cx.submit_for(
+                    dispatch.part,
+                    ConsumerCommand::CountAttempt(dispatch.delivery),
+                );
+            }
+        }
+    }
+
+    /// Settles the dispatches in `ranges`, of which the later comes first, and sees to the response.
+    fn settle(
+        &mut self,
+        ack: &MessageAck,
+        ranges: [Range<usize>; 2],
+        outcome: Outcome,
+        transaction: Option<TransactionId>,
+        cx: &mut Context<'_>,
+    ) {
+        let (mut settlements, mut returned) = (Settlements::new(), Returned::default());
+        let mut transacted = Vec::new();
+        for range in ranges.into_iter().filter(|range| !range.is_empty()) {
+            let is_prefix = range.start == 0
+                || (range.len() > 1 && self.dispatched.is_first_unsettled(range.start));
+            self.dispatched.retain_in(range, |dispatch| {
+                if dispatch.is_in_transaction {
+                    return true;
+                }
+                if !std::mem::replace(&mut dispatch.is_credited, true) {
+                    returned.add(dispatch.part, 1);
+                }
+                add_settlement(
+                    &mut settlements,
+                    dispatch.part,
+                    dispatch.delivery,
+                    is_prefix,
+                );
+                transacted.extend(transaction.map(|_| (dispatch.part, dispatch.delivery)));
+                dispatch.is_in_transaction = transaction.is_some();
+                dispatch.is_in_transaction
+            });
+        }
+        if settlements.is_empty() {
+            return cx.respond(ack.header);
+        }
+        let ticket = match transaction {
+            Some(transaction) => {
+                let transacted = TransactedAck {
+                    transaction,
+                    deliveries: transacted,
+                };
+                let purpose = Purpose::TransactedAck(Box::new(transacted));
+                Some(cx.requests.expect(ack.header, purpose, settlements.len()))
+            }
+            None => cx.ticket_if_required(ack.header, settlements.len()),
+        };
+        let is_rejected = outcome == Outcome::Rejected && transaction.is_none();
+        let cause = ack
+            .poison_cause
+            .as_ref()
+            .filter(|_| is_rejected)
+            .map(describe);
+        for (part, deliveries) in settlements {
+            match cause.clone() {
+                Some(cause) => {
+                    let reject = Reject {
+                        deliveries,
+                        cause,
+                        ticket,
+                    };
+                    cx.submit_for(part, ConsumerCommand::Reject(Box::new(reject)));
+                }
+                None => {
+                    let settle = Settle {
+                        deliveries,
+                        outcome,
+                        transaction,
+                        ticket,
+                    };
+                    submit_merged(part, settle, &mut returned, &mut cx.out.commands);
+                }
+            }
+        }
+        returned.grant(self, cx);
+    }
+}
+
+/// Adds a delivery. In a range at the start of the unsettled ones, one settlement covers all deliveries of a part.
+fn add_settlement(
+    settlements: &mut Settlements,
+    part: ConsumerId,
+    delivery: DeliveryId,
+    is_prefix: bool,
+) {
+    if !is_prefix {
+        return settlements.push((part, Deliveries::One(delivery)));
+    }
+    let mut cumulative = settlements
+        .iter_mut()
+        .filter(|(_, it)| matches!(it, Deliveries::UpTo(_)));
+    match cumulative.find(|(id, _)| *id == part) {
+        Some((_, deliveries)) => *deliveries = Deliveries::UpTo(delivery),
+        None => settlements.push((part, Deliveries::UpTo(delivery))),
+    }
+}
+
+/// Submits a settlement. Consecutive acknowledgements of one consumer become one settlement and one grant of credit.
+fn submit_merged(
+    part: ConsumerId,
+    settle: Settle,
+    returned: &mut Returned,
+    commands: &mut Vec<Command>,
+) {
+    let is_plain = |it: &Settle| {
+        let is_cumulative = matches!(it.deliveries, Deliveries::UpTo(_));
+        is_cumulative && it.outcome == Outcome::Accepted && it.ticket.is_none()
+    };
+    if let [
+        ..,
+        Command::Consumer(settled, ConsumerCommand::Settle(before)),
+        Command::Consumer(credited, ConsumerCommand::Credit(Credit { messages, .. })),
+    ] = commands.as_slice()
+        && (*settled, *credited) == (part, part)
+        && is_plain(before)
+        && is_plain(&settle)
+    {
+        returned.add(part, *messages);
+        commands.truncate(commands.len() - 2);
+    }
+    commands.push(Command::Consumer(part, ConsumerCommand::Settle(settle)));
+}
+
+/// An exception as Java prints it.
+fn describe(cause: &Throwable) -> String {
+    let parts = [cause.class.as_deref(), cause.message.as_deref()];
+    let mut text = Vec::from_iter(parts.into_iter().flatten()).join(": ");
+    text.truncate(text.floor_char_boundary(CAUSE_BYTES_MAX));
+    text
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Sends a delivery to its consumer as a `MessageDispatch`.
+
+use hind_model::command::{ConsumerCommand, Deliveries, Outcome, Settle};
+use hind_model::event::Delivery;
+use hind_model::protocol::Segments;
+
+use crate::codec::{Encoder, Header, MessageDispatch};
+use crate::consumer::Consumers;
+use crate::context::Context;
+use crate::convert::{self, Receiver};
+use crate::dispatched::Dispatch;
+
+impl Consumers {
+    /// Sends a delivery whose body is in memory.
+    pub fn deliver(&mut self, delivery: &Delivery, cx: &mut Context<'_>) {
+        let Some(mut dispatch) = self.dispatch(delivery, cx) else {
+            return;
+        };
+        let message = dispatch.message.as_mut();
+        let shared = Segments::SHARED..=Encoder::CONTENT_MAX as usize;
+        match message.and_then(|it| {
+            it.content
+                .take_if(|content| shared.contains(&content.len()))
+        }) {
+            Some(content) => {
+                let head = cx.out.bytes.head();
+                let tail = cx
+                    .encoder
+                    .encode_around(&dispatch, content.len() as u32, head);
+                cx.out.bytes.payload(&content);
+                cx.out.bytes.payload(&tail);
+            }
+            None => cx.send(&dispatch),
+        }
+    }
+
+    /// Records a delivery as dispatched, and returns the command that the caller must send. `None`: the consumer does not
+    /// want it any more.
+    pub fn dispatch(
+        &mut self,
+        delivery: &Delivery,
+        cx: &mut Context<'_>,
+    ) -> Option<MessageDispatch> {
+        // The engine requeues the deliveries of a closed consumer.
+        let (key, consumer) = self.of_part(delivery.consumer)?;
+        let is_pulled = consumer.prefetch == 0;
+        if is_pulled && !consumer.is_browser {
+            if consumer.parts.len() > 1 {
+                consumer.set_credit(0, cx);
+            }
+            if !self.cancel_pull(key) {
+                // The pull has timed out, or another part has answered it.
+                let release = ConsumerCommand::Settle(Settle {
+                    deliveries: Deliveries::One(delivery.delivery),
+                    outcome: Outcome::Released,
+                    transaction: None,
+                    ticket: None,
+                });
+                cx.submit_for(delivery.consumer, release);
+                return None;
+            }
+        }
+        let sequence = self.sequences.end;
+        self.sequences.end += 1;
+        let consumer = self.open.get_mut(&key)?;
+        let part = consumer.part(delivery.consumer)?;
+        if let Some(browse) = &mut part.browse {
+            if browse.has_ended {
+                return None;
+            }
+            browse.delivered += 1;
+        }
+        let receiver = Receiver {
+            destination: &part.destination,
+            address: &part.address,
+            sequence,
+            options: cx.options,
+            version: cx.encoder.format().version,
+        };
+        let message = convert::outgoing(delivery, &receiver, cx.out.scratch.bytes());
+        let destination = Some(part.destination.clone());
+        let id = message.message_id.as_ref();
+        consumer
+            .dispatched
+            .push(Dispatch::new(sequence, id, delivery, is_pulled));
+        Some(MessageDispatch {
+            header: Header::default(),
+            consumer_id: consumer.id.clone(),
+            destination,
+            message: Some(message),
+            redelivery_counter: i32::try_from(delivery.attempts).unwrap_or(i32::MAX),
+        })
+    }
+}

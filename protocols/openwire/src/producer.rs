@@ -1,0 +1,220 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Producers, their sends and their windows.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use hind_model::advisory;
+use hind_model::command::{self, Command, ResourceCommand, Send, SessionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::SessionId;
+use smallvec::SmallVec;
+
+use crate::client::Client;
+use crate::codec::{Header, Message, ProducerAck, ProducerInfo, Throwable};
+use crate::context::Context;
+use crate::convert::{self, Content};
+use crate::deferred::Lane;
+use crate::destination::Addresses;
+use crate::refusal::{INVALID_DESTINATION, MESSAGE_FORMAT, throwable};
+use crate::requests::Purpose;
+use crate::session::Sessions;
+
+/// The most producers of one connection.
+const PRODUCERS_MAX: usize = 100_000;
+/// What the client adds to the content and the properties when it charges a message to a window, in bytes.
+const MESSAGE_OVERHEAD: usize = 1024;
+/// Management shows at most this many bytes of a producer's name or destination.
+const LISTED_BYTES_MAX: usize = 512;
+
+#[derive(Debug)]
+struct Producer {
+    session: SessionId,
+    /// Its id in management.
+    number: u64,
+    has_window: bool,
+}
+
+/// The open producers, by the numbers of their session and their own.
+#[derive(Debug)]
+pub(crate) struct Producers {
+    open: BTreeMap<(i64, i64), Producer>,
+    addresses: Addresses,
+    /// A message's id is its duplicate id, because the client repeats unconfirmed sends after a failover.
+    detects_duplicates: bool,
+}
+
+impl Producers {
+    pub fn new(detects_duplicates: bool) -> Self {
+        Self {
+            open: BTreeMap::new(),
+            addresses: Addresses::default(),
+            detects_duplicates,
+        }
+    }
+
+    /// Handles a `ProducerInfo`: checks its destinations, and auto-creates them.
+    pub fn add(
+        &mut self,
+        info: &ProducerInfo,
+        sessions: &Sessions,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Throwable> {
+        let key = (info.producer_id.session_id, info.producer_id.value);
+        if self.open.contains_key(&key) {
+            cx.respond(info.header);
+            return Ok(());
+        }
+        if self.open.len() >= PRODUCERS_MAX {
+            return Err(Refusal::LimitReached("producers of one connection").into());
+        }
+        let addresses = match &info.destination {
+            Some(destination) => self.addresses.get(destination, cx.options)?,
+            None => &[],
+        };
+        let (session, number) = (sessions.for_producer(key.0), cx.number());
+        let listed = |text: &str| text[..text.floor_char_boundary(LISTED_BYTES_MAX)].into();
+        let producer = SessionCommand::AddProducer(Box::new(command::Producer {
+            id: number,
+            name: listed(&info.producer_id.to_string()),
+            address: info.destination.as_ref().map(|it| listed(&it.name)),
+        }));
+        cx.submit(Command::Session(session, producer));
+        let targets = addresses
+            .iter()
+            .filter(|it| !it.name.starts_with(advisory::PREFIX));
+        match targets.clone().count() {
+            0 => cx.respond(info.header),
+            count => {
+                let ticket =
+                    cx.requests
+                        .expect(info.header, Purpose::Producer(key.0, key.1), count);
+                for address in targets {
+                    let target = ResourceCommand::Target {
+                        address: address.name.clone(),
+                        routing: Some(address.routing),
+                    };
+                    cx.submit(Command::Resource(session, target, ticket));
+                }
+            }
+        }
+        let has_window = info.window_size > 0;
+        self.open.insert(
+            key,
+            Producer {
+                session,
+                number,
+                has_window,
+            },
+        );
+        Ok(())
+    }
+
+    pub fn remove(&mut self, key: (i64, i64), cx: &mut Context<'_>) {
+        if let Some(producer) = self.open.remove(&key) {
+            let remove = SessionCommand::RemoveProducer(producer.number);
+            cx.submit(Command::Session(producer.session, remove));
+        }
+    }
+
+    /// Forgets the producers of a session that closes.
+    pub fn forget_session(&mut self, session: i64) {
+        let of_session = self.open.range((session, i64::MIN)..=(session, i64::MAX));
+        for key in Vec::from_iter(of_session.map(|(key, _)| *key)) {
+            self.open.remove(&key);
+        }
+    }
+
+    /// What returns the space of a message to its producer's window, if the client has charged it to one.
+    fn window_ack(&self, message: &Message, content_bytes: usize) -> Option<ProducerAck> {
+        let id = message
+            .producer_id
+            .as_ref()
+            .filter(|_| !message.header.response_required)?;
+        self.open
+            .get(&(id.session_id, id.value))
+            .filter(|it| it.has_window)?;
+        let properties = message.properties.as_ref().map_or(0, Bytes::len);
+        Some(ProducerAck {
+            header: Header::default(),
+            producer_id: id.clone(),
+            size: i32::try_from(MESSAGE_OVERHEAD + content_bytes + properties).unwrap_or(i32::MAX),
+        })
+    }
+}
+
+impl Client {
+    /// Handles a message whose content is in memory.
+    pub fn send(&mut self, message: &Message, cx: &mut Context<'_>) -> Result<(), Throwable> {
+        let content = convert::content(message).map_err(|why| throwable(MESSAGE_FORMAT, why));
+        let content_bytes = message.content.as_ref().map_or(0, Bytes::len);
+        self.send_content(message, content, content_bytes, cx)
+    }
+
+    /// Sends a message with this content, which took `content_bytes` on the wire. A failure also fails its transaction.
+    pub fn send_content(
+        &mut self,
+        message: &Message,
+        content: Result<Content, Throwable>,
+        content_bytes: usize,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Throwable> {
+        let mut window_ack = self.producers.window_ack(message, content_bytes);
+        let result = content.and_then(|it| self.submit_sends(message, &it, &mut window_ack, cx));
+        if let Some(ack) = window_ack {
+            cx.send(&ack);
+        }
+        if let (Err(_), Some(transaction)) = (&result, &message.transaction_id) {
+            self.transactions.fail(transaction, self.sessions.root, cx);
+        }
+        result
+    }
+
+    /// Submits one send for each destination, or none. On success, the request has taken `window_ack`.
+    fn submit_sends(
+        &mut self,
+        message: &Message,
+        content: &Content,
+        window_ack: &mut Option<ProducerAck>,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Throwable> {
+        let sender = message.producer_id.as_ref().map_or(-1, |id| id.session_id);
+        let (session, transaction) = match &message.transaction_id {
+            None => (self.sessions.for_producer(sender), None),
+            Some(id) => {
+                let work = self.transactions.work(id)?;
+                work.sender = Some(sender);
+                (work.session, Some(work.id))
+            }
+        };
+        let destination = message.destination.as_ref();
+        let destination = destination
+            .ok_or_else(|| throwable(INVALID_DESTINATION, "The message has no destination."))?;
+        let mut converted = SmallVec::<[_; 1]>::new();
+        for address in self.producers.addresses.get(destination, cx.options)? {
+            let detects_duplicates = self.producers.detects_duplicates && !address.is_temporary;
+            let copy = convert::message(message, content, address, detects_duplicates, cx.now);
+            let copy = copy.map_err(|why| throwable(MESSAGE_FORMAT, why))?;
+            converted.push((copy.into(), address.routing));
+        }
+        let (header, replies) = (message.header, converted.len());
+        let ticket = match window_ack.take() {
+            Some(ack) => Some(cx.requests.expect(header, Purpose::Window(ack), replies)),
+            None => cx.ticket_if_required(header, replies),
+        };
+        let lane = transaction.map_or(Lane::Session(session), Lane::Transaction);
+        for (message, routing) in converted {
+            let send = Send {
+                message,
+                retain: false,
+                packet: None,
+                routing: Some(routing),
+                transaction,
+                upload: content.upload,
+                ticket,
+            };
+            self.deferred.send(lane, session, send, cx);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Maps the engine's refusals to the Java exceptions that clients expect.
+//!
+//! The classes are always those of `javax.jms`: clients for `jakarta.jms` translate them.
+
+use std::fmt::Display;
+
+use hind_model::event::Refusal;
+use hind_model::xa::XaError;
+
+use crate::codec::Throwable;
+
+pub(crate) const ILLEGAL_STATE: &str = "javax.jms.IllegalStateException";
+pub(crate) const INVALID_CLIENT_ID: &str = "javax.jms.InvalidClientIDException";
+pub(crate) const INVALID_DESTINATION: &str = "javax.jms.InvalidDestinationException";
+pub(crate) const IO: &str = "java.io.IOException";
+pub(crate) const MESSAGE_FORMAT: &str = "javax.jms.MessageFormatException";
+pub(crate) const ROLLED_BACK: &str = "javax.jms.TransactionRolledBackException";
+
+/// An exception of this class.
+pub(crate) fn throwable(class: &str, message: impl Display) -> Throwable {
+    Throwable::new(class, &message.to_string())
+}
+
+/// The exception for a refusal.
+pub(crate) fn exception(refusal: &Refusal) -> Throwable {
+    let class = match refusal {
+        // Only this class makes the client close its transport, so that `failover:` does not retry the login.
+        Refusal::NotAuthenticated { user, .. } => {
+            let user = user.as_deref().unwrap_or("null");
+            let message = format_args!("User name [{user}] or password is invalid.");
+            return throwable("java.lang.SecurityException", message);
+        }
+        Refusal::Xa(error) => return xa(*error, error),
+        Refusal::NotAuthorized { .. } | Refusal::QueueLimit { .. } => {
+            "javax.jms.JMSSecurityException"
+        }
+        Refusal::AddressMissing(_)
+        | Refusal::QueueMissing(_)
+        | Refusal::RoutingTypeMismatch(_)
+        | Refusal::InvalidName(_) => INVALID_DESTINATION,
+        Refusal::InvalidSelector(_) => "javax.jms.InvalidSelectorException",
+        Refusal::AddressFull(_) | Refusal::LimitReached(_) | Refusal::SessionLimit { .. } => {
+            "javax.jms.ResourceAllocationException"
+        }
+        Refusal::ClientIdInUse(_) | Refusal::MetadataInUse(_) => INVALID_CLIENT_ID,
+        Refusal::QueueInUse(_)
+        | Refusal::SubscriptionInUse(_)
+        | Refusal::Unknown(_)
+        | Refusal::TransactionOpen
+        | Refusal::NoValidatedUser => ILLEGAL_STATE,
+        Refusal::DuplicateId(_) | Refusal::Incomplete => ROLLED_BACK,
+        Refusal::MaxConsumers(_)
+        | Refusal::QueueExists(_)
+        | Refusal::LinkStolen
+        | Refusal::Stopping
+        | Refusal::StorageFailure => "javax.jms.JMSException",
+    };
+    throwable(class, refusal)
+}
+
+/// An `XAException`. Its code is not a field on the wire: the client finds it at the end of the message.
+pub(crate) fn xa(error: XaError, message: impl Display) -> Throwable {
+    let message = format_args!("{message} xaErrorCode:{}", error.code());
+    throwable("javax.transaction.xa.XAException", message)
+}
+
+impl From<Refusal> for Throwable {
+    fn from(refusal: Refusal) -> Self {
+        exception(&refusal)
+    }
+}

@@ -1,0 +1,275 @@
+// SPDX-License-Identifier: Apache-2.0
+//! XA branches: maps OpenWire's `BEGIN` and `END`, which name no session, to the engine's associations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::command::{Command, XaCommand};
+use hind_model::event::{Answer, Prepared, Refusal};
+use hind_model::id::{SessionId, Xid};
+use hind_model::xa::XaError;
+
+use crate::client::Client;
+use crate::codec::{
+    DataArrayResponse, Header, Id, IntegerResponse, Object, Throwable, TransactionId,
+    TransactionOperation, XaTransactionId,
+};
+use crate::context::Context;
+use crate::requests::{Purpose, UNREPORTED};
+use crate::transaction::{TRANSACTIONS_MAX, Work};
+
+/// `XAResource.XA_OK`.
+const XA_OK: i32 = 0;
+/// `XAResource.XA_RDONLY`.
+const XA_RDONLY: i32 = 3;
+
+/// A branch that this connection works on.
+#[derive(Debug)]
+struct Branch {
+    work: Work,
+    /// The `BEGIN`s without an `END`: several of the client's sessions may join a branch.
+    begun: usize,
+    /// The ends that the engine has not answered.
+    ending: usize,
+}
+
+/// The XA state of a connection. The engine associates a session with one branch at a time, so each has a session of its own.
+#[derive(Debug, Default)]
+pub(crate) struct Branches {
+    active: BTreeMap<XaTransactionId, Branch>,
+    /// Branches that were ended here and not completed, as far as is known. A `BEGIN` must not start one of them afresh after
+    /// a timeout, or only its second half would commit.
+    ended: BTreeSet<XaTransactionId>,
+    /// Engine sessions without a branch.
+    idle: Vec<SessionId>,
+}
+
+impl Branches {
+    /// The work of a branch between its `BEGIN` and its `END`.
+    pub fn work(&mut self, id: &XaTransactionId) -> Option<&mut Work> {
+        let branch = self.active.get_mut(id).filter(|branch| branch.begun > 0)?;
+        Some(&mut branch.work)
+    }
+
+    /// Handles the engine's reply to an end.
+    pub fn ended(&mut self, xid: &Xid) {
+        let id = from_xid(xid);
+        let Some(branch) = self.active.get_mut(&id) else {
+            return;
+        };
+        branch.ending = branch.ending.saturating_sub(1);
+        if branch.ending == 0 && branch.begun == 0 {
+            self.idle.push(branch.work.session);
+            self.active.remove(&id);
+        }
+    }
+
+    /// All engine sessions.
+    pub fn into_sessions(self) -> impl Iterator<Item = SessionId> {
+        let active = self.active.into_values().map(|branch| branch.work.session);
+        active.chain(self.idle)
+    }
+}
+
+impl Client {
+    /// Handles a `TransactionInfo` for an XA branch.
+    pub fn branch(
+        &mut self,
+        header: Header,
+        id: &XaTransactionId,
+        operation: TransactionOperation,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Throwable> {
+        let xid = to_xid(id);
+        if !xid.is_valid() || from_xid(&xid) != *id {
+            return Err(Refusal::Xa(XaError::Failed).into());
+        }
+        let command = match operation {
+            TransactionOperation::Begin => return self.begin_branch(header, id, xid, cx),
+            TransactionOperation::End => {
+                self.end_branch(header, id, xid, cx);
+                return Ok(());
+            }
+            TransactionOperation::Prepare => XaCommand::Prepare(xid),
+            TransactionOperation::CommitOnePhase => XaCommand::Commit {
+                xid,
+                one_phase: true,
+            },
+            TransactionOperation::CommitTwoPhase => XaCommand::Commit {
+                xid,
+                one_phase: false,
+            },
+            TransactionOperation::Rollback => {
+                self.abandon_branch(id, &xid, cx);
+                XaCommand::Rollback(xid)
+            }
+            TransactionOperation::Unknown(_) => return Err(Refusal::Xa(XaError::Protocol).into()),
+            TransactionOperation::Forget => XaCommand::Forget(xid),
+            TransactionOperation::Recover => XaCommand::Recover,
+        };
+        let branches = &mut self.transactions.branches;
+        branches.ended.remove(id);
+        let ticket = cx.requests.expect(header, Purpose::Xa, 1);
+        match branches.active.get(id) {
+            Some(Branch { work, .. }) => {
+                let command = Command::Xa(work.session, command, ticket);
+                self.deferred.push_ordered(work.lane(), command, cx);
+            }
+            None => cx.submit(Command::Xa(self.sessions.root, command, ticket)),
+        }
+        Ok(())
+    }
+
+    /// Starts, joins or resumes a branch: `BEGIN` does not tell which. If that fails, so does the `END`.
+    fn begin_branch(
+        &mut self,
+        header: Header,
+        id: &XaTransactionId,
+        xid: Xid,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Throwable> {
+        let (branches, replay) = (&mut self.transactions.branches, &self.transactions.replay);
+        if branches.active.len() >= TRANSACTIONS_MAX && !branches.active.contains_key(id) {
+            return Err(Refusal::LimitReached("XA branches of one connection").into());
+        }
+        let branch = branches.active.entry(id.clone()).or_insert_with(|| {
+            let session = branches
+                .idle
+                .pop()
+                .unwrap_or_else(|| self.sessions.open_in_engine(cx));
+            Branch {
+                work: Work::new(session, replay, cx),
+                begun: 0,
+                ending: 0,
+            }
+        });
+        branch.begun += 1;
+        if branch.begun == 1 {
+            let work = branch.work;
+            let start = [
+                XaCommand::Start(xid.clone(), work.id),
+                XaCommand::End {
+                    xid: xid.clone(),
+                    failed: false,
+                },
+            ];
+            let is_new = !branches.ended.contains(id);
+            let start = start.into_iter().filter(|_| is_new);
+            for command in start.chain([XaCommand::Join(xid, work.id)]) {
+                let command = Command::Xa(work.session, command, UNREPORTED);
+                self.deferred.push_ordered(work.lane(), command, cx);
+            }
+        }
+        cx.respond(header);
+        Ok(())
+    }
+
+    fn end_branch(&mut self, header: Header, id: &XaTransactionId, xid: Xid, cx: &mut Context<'_>) {
+        let branches = &mut self.transactions.branches;
+        let end = XaCommand::End {
+            xid: xid.clone(),
+            failed: false,
+        };
+        let Some(branch) = branches.active.get_mut(id).filter(|it| it.begun > 0) else {
+            let ticket = cx.requests.expect(header, Purpose::Xa, 1);
+            return cx.submit(Command::Xa(self.sessions.root, end, ticket));
+        };
+        branch.begun -= 1;
+        if branch.begun > 0 {
+            return cx.respond(header);
+        }
+        branch.ending += 1;
+        let work = branch.work;
+        if branches.ended.len() >= TRANSACTIONS_MAX {
+            // Branches that another connection completes are never removed.
+            branches.ended.pop_first();
+        }
+        branches.ended.insert(id.clone());
+        self.fail_if_incomplete(&work, cx);
+        let ticket = cx.requests.expect(header, Purpose::End(xid), 1);
+        self.deferred
+            .push_ordered(work.lane(), Command::Xa(work.session, end, ticket), cx);
+    }
+
+    /// Ends this connection's work on a branch that is about to be rolled back, which a client may do without an `END`.
+    fn abandon_branch(&mut self, id: &XaTransactionId, xid: &Xid, cx: &mut Context<'_>) {
+        let Some(branch) = self.transactions.branches.active.get_mut(id) else {
+            return;
+        };
+        self.deferred.flush(branch.work.lane(), cx);
+        if std::mem::take(&mut branch.begun) > 0 {
+            branch.ending += 1;
+            let ticket = cx
+                .requests
+                .expect(Header::default(), Purpose::End(xid.clone()), 1);
+            let end = XaCommand::End {
+                xid: xid.clone(),
+                failed: true,
+            };
+            cx.submit(Command::Xa(branch.work.session, end, ticket));
+        }
+    }
+}
+
+/// Makes a branch rollback-only that the client has used without a `BEGIN` on this connection.
+pub(crate) fn fail_idle(id: &XaTransactionId, session: SessionId, cx: &mut Context<'_>) {
+    let fail = XaCommand::End {
+        xid: to_xid(id),
+        failed: true,
+    };
+    cx.submit(Command::Xa(session, fail, UNREPORTED));
+}
+
+/// Asks for the prepared branches.
+pub(crate) fn recover(header: Header, session: SessionId, cx: &mut Context<'_>) {
+    let ticket = cx.requests.expect(header, Purpose::Xa, 1);
+    cx.submit(Command::Xa(session, XaCommand::Recover, ticket));
+}
+
+/// Sends the response to an XA operation that has succeeded.
+pub(crate) fn respond(command: Header, answer: Option<Answer>, cx: &mut Context<'_>) {
+    let (header, correlation_id) = (Header::default(), command.command_id);
+    match answer.filter(|_| command.response_required) {
+        Some(Answer::Xa(prepared)) => {
+            let result = match prepared {
+                Prepared::Ready => XA_OK,
+                Prepared::ReadOnly => XA_RDONLY,
+            };
+            cx.send(&IntegerResponse {
+                header,
+                correlation_id,
+                result,
+            });
+        }
+        Some(Answer::Branches(xids)) => {
+            let object =
+                |xid| Object::Id(Id::Transaction(TransactionId::Xa(Arc::new(from_xid(xid)))));
+            let data = Some(xids.iter().map(object).collect());
+            cx.send(&DataArrayResponse {
+                header,
+                correlation_id,
+                data,
+            });
+        }
+        _ => cx.respond(command),
+    }
+}
+
+fn to_xid(id: &XaTransactionId) -> Xid {
+    let bytes =
+        |part: &Option<Vec<u8>>| Bytes::copy_from_slice(part.as_deref().unwrap_or_default());
+    Xid {
+        format: id.format_id,
+        global: bytes(&id.global_transaction_id),
+        branch: bytes(&id.branch_qualifier),
+    }
+}
+
+fn from_xid(xid: &Xid) -> XaTransactionId {
+    XaTransactionId {
+        format_id: xid.format,
+        global_transaction_id: Some(xid.global.to_vec()),
+        branch_qualifier: Some(xid.branch.to_vec()),
+    }
+}
