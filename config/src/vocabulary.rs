@@ -31,8 +31,6 @@ pub(crate) enum Status {
     Without,
     /// Ignoring it would weaken the configuration, so the broker refuses to start.
     Refused,
-    /// A protocol's own parameter, read by the protocol's crate.
-    Protocol,
     /// It has no status of its own and takes that of its parent.
     Inherited,
 }
@@ -45,7 +43,6 @@ impl Status {
             "jvm" => Self::Jvm,
             "none" => Self::Without,
             "refuse" => Self::Refused,
-            "protocol" => Self::Protocol,
             _ => return None,
         })
     }

@@ -76,8 +76,8 @@ impl Acceptor {
     pub(super) fn log_not_implemented(&self, protocol: Protocol, peer: SocketAddr) {
         self.log_limited(protocol.word(), 1, || {
             acceptors::PROTOCOL_NOT_IMPLEMENTED.line(format!(
-                "Closed the connection from {peer} on acceptor {}: the client uses {}, which Hind does not implement. Use a \
-                 client of another protocol.",
+                "Closed the connection from {peer} on acceptor {}: the client uses {}, for which the acceptor has no \
+                 state machine. Use a client of another protocol.",
                 self.options.name,
                 protocol.word()
             ))

@@ -278,13 +278,14 @@ impl Acceptor {
                         );
                     }
                 }
+                let topology = self.shown_topology(protocol, peer.ip(), topology);
                 standby::redirect(&self.context, wire, machine, topology, read).await;
                 None
             }
         }
     }
 
-    /// The id and state machine for a new connection; `None` if the protocol is not implemented.
+    /// The id and state machine for a new connection; `None` if the acceptor has no factory for the protocol.
     fn machine(
         &self,
         protocol: Protocol,

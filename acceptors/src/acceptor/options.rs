@@ -117,7 +117,7 @@ impl Domain {
 pub struct Served {
     /// The protocol.
     pub protocol: Protocol,
-    /// The factory of its state machines; `None` if the protocol is not implemented.
+    /// The factory of its state machines; with `None`, its clients are disconnected.
     pub machine: Option<Machine>,
 }
 

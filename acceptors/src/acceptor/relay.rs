@@ -57,6 +57,11 @@ impl Relays {
         }
     }
 
+    /// Records that a client of `host` is sent away. `true`: this host keeps coming back.
+    pub fn keeps_coming_back(&self, host: IpAddr, now: Instant) -> bool {
+        self.redirected.lock().visit(host, now)
+    }
+
     /// The argument of [`Relays::new`] for a broker with these acceptors.
     pub fn core_ports<'a>(all: impl Iterator<Item = &'a AcceptorOptions>) -> Arc<[u16]> {
         let speaks_core =
@@ -151,7 +156,7 @@ impl Acceptor {
             FirstRequest::Topology => true,
             FirstRequest::FailoverCheck if topology.active.is_some() => {
                 let now = self.context.clock.monotonic();
-                self.relays.redirected.lock().visit(host, now)
+                self.relays.keeps_coming_back(host, now)
             }
             FirstRequest::FailoverCheck | FirstRequest::Other => false,
         }

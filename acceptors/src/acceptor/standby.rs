@@ -3,6 +3,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,9 +14,8 @@ use hind_model::topology::Topology;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, ProtocolMachine};
-use crate::connection::SharedContext;
-use crate::connection::close_gracefully;
 use crate::connection::wire::Wire;
+use crate::connection::{Protocol, SharedContext, close_gracefully};
 use crate::socket::outbox::Outbox;
 
 /// The broker that serves a client.
@@ -53,6 +53,31 @@ impl Acceptor {
             }
         }
         ServedBy::ThisBroker
+    }
+
+    /// The topology from which a passive broker's redirect is made.
+    ///
+    /// An OpenWire client prefers announced addresses to those of its URL, and so loses the options that it has for them. Unless
+    /// the acceptor announces them anyway, only a client that does not find the active broker by itself is given them.
+    pub(super) fn shown_topology(
+        &self,
+        protocol: Protocol,
+        host: IpAddr,
+        topology: Arc<Topology>,
+    ) -> Arc<Topology> {
+        let announces = self.options.params.get("updateClusterClients");
+        let now = self.context.clock.monotonic();
+        if protocol != Protocol::OpenWire
+            || announces.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+            || topology.active.is_some() && self.relays.keeps_coming_back(host, now)
+        {
+            return topology;
+        }
+        Arc::new(Topology {
+            active: None,
+            backup: None,
+            ..(*topology).clone()
+        })
     }
 }
 

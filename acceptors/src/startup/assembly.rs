@@ -10,6 +10,7 @@ use std::time::Duration;
 use hind_config::broker::acceptors::{Acceptor, Protocol as Word};
 use hind_config::{Position, Settings};
 use hind_ha::{Node, Seed};
+use hind_model::topology;
 
 use crate::arbiter::ArbiterOptions;
 use crate::auth::login::{Authenticator, LoginChecker};
@@ -86,6 +87,7 @@ pub fn options(
         ("hind-amqp", "AMQP"),
         ("hind-core", "CORE"),
         ("hind-mqtt", "MQTT"),
+        ("hind-openwire", "OPENWIRE"),
         ("hind-stomp", "STOMP"),
     ]
     .map(|(module, key)| (module.to_owned(), key.to_owned()))
@@ -339,14 +341,17 @@ fn acceptor_options(
 
 fn served(settings: &Settings, acceptor: &Acceptor, word: Word) -> Result<Served, BadParameter> {
     let (protocol, machine) = match word {
-        Word::Stomp => (Protocol::Stomp, Some(stomp(settings, acceptor)?)),
-        Word::Core => (Protocol::Core, Some(core(settings, acceptor)?)),
-        Word::Amqp => (Protocol::Amqp, Some(amqp(settings, acceptor)?)),
-        Word::Hornetq => (Protocol::HornetQ, Some(core(settings, acceptor)?)),
-        Word::Mqtt => (Protocol::Mqtt, Some(mqtt(settings, acceptor)?)),
-        Word::Openwire => (Protocol::OpenWire, None),
+        Word::Stomp => (Protocol::Stomp, stomp(settings, acceptor)?),
+        Word::Core => (Protocol::Core, core(settings, acceptor)?),
+        Word::Amqp => (Protocol::Amqp, amqp(settings, acceptor)?),
+        Word::Hornetq => (Protocol::HornetQ, core(settings, acceptor)?),
+        Word::Mqtt => (Protocol::Mqtt, mqtt(settings, acceptor)?),
+        Word::Openwire => (Protocol::OpenWire, openwire(settings, acceptor)?),
     };
-    Ok(Served { protocol, machine })
+    Ok(Served {
+        protocol,
+        machine: Some(machine),
+    })
 }
 
 fn parameters(acceptor: &Acceptor) -> impl Iterator<Item = (&str, &str)> {
@@ -436,6 +441,36 @@ fn mqtt(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
             opening.id,
             opening.seed,
         ))
+    }))
+}
+
+fn openwire(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParameter> {
+    let mut options = hind_openwire::Options::parse(parameters(acceptor))
+        .map_err(|error| bad_parameter(acceptor, &error))?;
+    let has_tls = acceptor.tls.is_some();
+    let scheme = if has_tls { "ssl" } else { "tcp" };
+    let host = acceptor.hosts.first().map_or("localhost", String::as_str);
+    // The announced addresses are those of the connectors. They must not lead a TLS client to a port without TLS.
+    options.peer_scheme = (pairing::has_tls(settings) == has_tls).then_some(scheme);
+    options.broker_url = format!("{scheme}://{}", topology::address(host, acceptor.port)).into();
+    options
+        .broker_name
+        .get_or_insert_with(|| settings.name.as_str().into());
+    options.management_address = settings.management.requests.as_str().into();
+    let options = Arc::new(options);
+    // Completed once the node id is known: a backup gets it from its peer.
+    let complete = OnceLock::new();
+    Ok(Arc::new(move |opening: &Opening| {
+        let options = match opening.node_id.is_empty() {
+            true => &options,
+            false => complete.get_or_init(|| {
+                Arc::new(hind_openwire::Options {
+                    broker_id: Arc::clone(&opening.node_id),
+                    ..(*options).clone()
+                })
+            }),
+        };
+        Box::new(hind_openwire::Connection::new(Arc::clone(options)))
     }))
 }
 

@@ -67,7 +67,7 @@ fn a_run_leaves_the_lines_that_scripts_wait_for() {
             "HIND2008: Acceptor secure is not started: its key store is missing",
             "AMQ221007: Server is now active",
             "AMQ221001: Hind Message Broker version",
-            "the client uses AMQP, which Hind does not implement",
+            "the client uses AMQP, for which the acceptor has no state machine",
             "AMQ222067: Connection failure has been detected: bad [toy 1.1]",
             "AMQ221002: Hind Message Broker version",
         ];

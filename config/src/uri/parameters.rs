@@ -351,6 +351,7 @@ fn protocols_expect(name: &str, value: &str) -> Option<String> {
     let results = [
         hind_amqp::Options::parse(pair).err(),
         hind_mqtt::Options::parse(pair).err(),
+        hind_openwire::Options::parse(pair).err(),
         hind_stomp::Options::parse(pair).err(),
     ];
     // The acceptor selects among the mechanisms, and the TTL's bounds are compared once both are known.

@@ -284,7 +284,7 @@ pub(crate) fn note(word: &Word, shown_name: &str) -> Option<(Level, String)> {
             format!("{shown_name} has no meaning without a JVM{why}"),
         )),
         Status::Without => Some((Level::Info, format!("{shown_name} has no effect{why}"))),
-        Status::Supported | Status::Refused | Status::Protocol | Status::Inherited => None,
+        Status::Supported | Status::Refused | Status::Inherited => None,
     }
 }
 

@@ -18,6 +18,7 @@ use crate::codec::{
     Throwable, WireFormatInfo,
 };
 use crate::context::Context;
+use crate::failover::Failover;
 use crate::handshake;
 use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
@@ -48,6 +49,7 @@ pub struct Connection {
     requests: Requests,
     state: State,
     inactivity: Option<InactivityMonitor>,
+    failover: Failover,
     /// The broker blocks producers.
     is_blocked: bool,
     /// A command that ends the client and waits for deferred sends. Reading pauses meanwhile.
@@ -87,6 +89,7 @@ impl Connection {
             requests: Requests::default(),
             state: State::AwaitingWireFormat,
             inactivity: None,
+            failover: Failover::default(),
             is_blocked: false,
             stalled: None,
             unread: 0,
@@ -171,7 +174,7 @@ impl Connection {
             ) => cx.respond(command.header()),
             (_, command) if ends_client(&command) => self.end_client(now, command, out),
             (State::AwaitingConnectionInfo, Command::ConnectionInfo(info)) => {
-                self.connect(info, out);
+                self.connect(now, info, out);
             }
             (State::Connected(client), command) => client.command(command, &mut cx),
             (_, command) if command.header().response_required => {
@@ -200,9 +203,35 @@ impl Connection {
     }
 
     /// Handles a `ConnectionInfo`.
-    fn connect(&mut self, info: ConnectionInfo, out: &mut Outbound) {
+    fn connect(&mut self, now: Now, info: ConnectionInfo, out: &mut Outbound) {
+        if let Some(reason) = self.failover.inactive_reason() {
+            return self.send_on(now, &info, reason, out);
+        }
         out.login = Some(handshake::login(&info));
         self.state = State::AwaitingLogin(Box::new(info));
+    }
+
+    /// Turns a client away from a passive broker. A `failover:` client gets no response: it tries its next address after the
+    /// close, but would pass an exception on to its application. Before version 6, any client may be one.
+    fn send_on(&mut self, now: Now, info: &ConnectionInfo, reason: String, out: &mut Outbound) {
+        if info.fault_tolerant || self.encoder.format().version < 6 {
+            if let Some(control) = self.failover.announcement(&self.options) {
+                self.split(now, out).1.send(&control);
+            }
+            self.close(Close::Refused(reason), out);
+        } else {
+            let (state, mut cx) = self.split(now, out);
+            *state = refuse(info.header, throwable(IO, &reason), &mut cx);
+        }
+    }
+
+    /// Tells a connected client of a change in the addresses of the pair.
+    fn announce_brokers(&mut self, now: Now, out: &mut Outbound) {
+        if matches!(self.state, State::Connected(_))
+            && let Some(control) = self.failover.update(&self.options)
+        {
+            self.split(now, out).1.send(&control);
+        }
     }
 
     fn logged_in(&mut self, now: Now, result: Result<Identity, Refusal>, out: &mut Outbound) {
@@ -241,6 +270,7 @@ impl Connection {
             }
             (other, _) => other,
         };
+        self.announce_brokers(now, out);
     }
 
     /// Handles a `ShutdownInfo`, or the `RemoveInfo` of the connection.
@@ -325,6 +355,10 @@ impl Connection {
                 let reason = format!("the broker has closed a consumer: {refusal}");
                 cx.send_error(throwable(IO, &reason));
                 self.close(Close::Refused(reason), out);
+            }
+            (Event::Topology(topology), _) => {
+                self.failover.set_topology(topology);
+                self.announce_brokers(now, out);
             }
             (Event::Blocked(_), _) => self.is_blocked = true,
             (Event::Unblocked, _) => self.is_blocked = false,

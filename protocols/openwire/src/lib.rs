@@ -30,6 +30,7 @@ mod delivery;
 mod destination;
 mod dispatched;
 mod download;
+mod failover;
 mod handshake;
 mod inactivity;
 mod options;

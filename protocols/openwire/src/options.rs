@@ -49,6 +49,8 @@ pub struct Options {
     pub broker_id: Arc<str>,
     /// The acceptor's URL in `BrokerInfo`. Set by the host.
     pub broker_url: Arc<str>,
+    /// The scheme of the announced addresses, `tcp` or `ssl`. `None`: this acceptor's clients cannot use them. Set by the host.
+    pub peer_scheme: Option<&'static str>,
     /// A body of at least this size is stored in its own file. `None`: no body is. Set by the host.
     pub large_message_bytes_min: Option<u64>,
     /// The largest frame that is held in memory, in bytes. Set by the host.
@@ -81,6 +83,7 @@ impl Default for Options {
             anycast_prefixes: Vec::new(),
             multicast_prefixes: Vec::new(),
             broker_id: "hind".into(),
+            peer_scheme: Some("tcp"),
             broker_url: "".into(),
             large_message_bytes_min: Some(102_400),
             small_body_bytes_max: 100 * 1024 * 1024,

@@ -38,8 +38,8 @@ subject! {
         meaning: "A client used a protocol that is unknown or not enabled on the acceptor, and was disconnected.",
         action: "Check the client's port and TLS setting, or add the protocol to the acceptor's `protocols`.";
     PROTOCOL_NOT_IMPLEMENTED = HIND2005, Warn,
-        meaning: "A client used a protocol that Hind does not implement, such as OpenWire, and was disconnected.",
-        action: "Use a Core, AMQP, MQTT or STOMP client.";
+        meaning: "An embedding program enabled a protocol without a state machine, and a client of it was disconnected.",
+        action: "Set `Served::machine`, or remove the protocol from the acceptor.";
     WEB_SOCKET_FAILED = HIND2006, Warn,
         meaning: "An HTTP request was no valid WebSocket handshake for this acceptor, and its connection was closed.",
         action: "Check the client's port and sub-protocol. An acceptor serves no other HTTP.";
