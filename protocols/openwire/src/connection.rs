@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine of one OpenWire connection: dispatches commands and engine events by state.
 
+mod downloading;
+mod uploading;
+
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_model::event::{Answer, Event, Refusal};
+use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::Ticket;
 use hind_model::protocol::{self, Close, Outbound, PeerViolation};
 use hind_model::security::user::Identity;
@@ -18,12 +21,14 @@ use crate::codec::{
     Throwable, WireFormatInfo,
 };
 use crate::context::Context;
+use crate::download::Download;
 use crate::failover::Failover;
 use crate::handshake;
 use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
 use crate::refusal::{ILLEGAL_STATE, INVALID_CLIENT_ID, IO, throwable};
 use crate::requests::{LOGIN, Purpose, Request, Requests};
+use crate::upload::Upload;
 
 /// The longest frame, and the size of the marshalling cache, before the login; in bytes.
 const ANONYMOUS_BYTES_MAX: usize = 64 * 1024;
@@ -50,8 +55,10 @@ pub struct Connection {
     state: State,
     inactivity: Option<InactivityMonitor>,
     failover: Failover,
-    /// The broker blocks producers.
-    is_blocked: bool,
+    /// Why the broker blocks producers, if it does.
+    block: Option<Block>,
+    upload: Option<Box<Upload>>,
+    outgoing: Option<Box<downloading::Outgoing>>,
     /// A command that ends the client and waits for deferred sends. Reading pauses meanwhile.
     stalled: Option<Box<Command>>,
     /// Bytes left in the input by the last call. Only more input than that counts as activity.
@@ -90,7 +97,9 @@ impl Connection {
             state: State::AwaitingWireFormat,
             inactivity: None,
             failover: Failover::default(),
-            is_blocked: false,
+            block: None,
+            upload: None,
+            outgoing: None,
             stalled: None,
             unread: 0,
         }
@@ -100,7 +109,7 @@ impl Connection {
         let cx = Context {
             now,
             options: &self.options,
-            is_blocked: self.is_blocked,
+            is_blocked: self.block.is_some(),
             encoder: &mut self.encoder,
             requests: &mut self.requests,
             out,
@@ -112,7 +121,9 @@ impl Connection {
         match self.state {
             State::Connected(_) => Limits {
                 buffered: usize::try_from(self.options.small_body_bytes_max).unwrap_or(usize::MAX),
-                stream_from: usize::MAX,
+                stream_from: (self.options.large_message_bytes_min)
+                    .and_then(|bytes| usize::try_from(bytes).ok())
+                    .unwrap_or(usize::MAX),
                 cache: CACHE_BYTES_MAX,
             },
             _ => Limits {
@@ -136,8 +147,14 @@ impl Connection {
             match self.decoder.decode(input, self.limits()) {
                 Ok(None) => break,
                 Ok(Some(Decoded::Command(command))) => self.command(now, command, out)?,
-                // Nothing is streamed under these limits.
-                Ok(Some(_)) => {}
+                Ok(Some(Decoded::MessageStart {
+                    message,
+                    content_length,
+                })) => {
+                    self.start_upload(now, &message, content_length, out);
+                }
+                Ok(Some(Decoded::Content(part))) => self.continue_upload(&part, out),
+                Ok(Some(Decoded::MessageEnd(message))) => self.end_upload(now, message, out),
                 Err(malformed) => return Err(self.violation(now, malformed.to_string(), out)),
             }
         }
@@ -175,6 +192,9 @@ impl Connection {
             (_, command) if ends_client(&command) => self.end_client(now, command, out),
             (State::AwaitingConnectionInfo, Command::ConnectionInfo(info)) => {
                 self.connect(now, info, out);
+            }
+            (State::Connected(_), Command::Message(message)) if Upload::is_needed(&message) => {
+                self.upload_whole(now, message, out);
             }
             (State::Connected(client), command) => client.command(command, &mut cx),
             (_, command) if command.header().response_required => {
@@ -325,6 +345,9 @@ impl Connection {
     fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match (event, self.split(now, out)) {
             (_, (State::Closed, _)) => {}
+            (Event::Deliver(delivery), _) if Download::is_needed(&delivery.message) => {
+                self.start_download(now, delivery, out);
+            }
             (Event::Deliver(delivery), (State::Connected(client), mut cx)) => {
                 client.consumers.deliver(&delivery, &mut cx);
             }
@@ -360,10 +383,41 @@ impl Connection {
                 self.failover.set_topology(topology);
                 self.announce_brokers(now, out);
             }
-            (Event::Blocked(_), _) => self.is_blocked = true,
-            (Event::Unblocked, _) => self.is_blocked = false,
+            (Event::Blocked(block), _) => self.set_block(now, Some(block), out),
+            (Event::Unblocked, _) => self.set_block(now, None, out),
             _ => {}
         }
+    }
+
+    fn handle_deadline(&mut self, now: Now, out: &mut Outbound) {
+        let is_due = |at: Instant| at <= now.monotonic;
+        if let Some(inactivity) = &self.inactivity
+            && self.timeout_at().is_some_and(is_due)
+        {
+            let reason = format!(
+                "AMQ229014: Did not receive data within the {}ms connection TTL. The connection will now be closed.",
+                inactivity.duration.as_millis()
+            );
+            return self.close(Close::Refused(reason), out);
+        }
+        let sent = out.bytes.len();
+        let keep_alive = self
+            .inactivity
+            .as_ref()
+            .map(InactivityMonitor::keep_alive_at);
+        let (state, mut cx) = self.split(now, out);
+        match state {
+            State::Connected(client) => client.consumers.expire_pulls(&mut cx),
+            State::Refused(until, reason) if is_due(*until) => {
+                let reason = mem::take(reason);
+                return self.close(Close::Refused(reason), out);
+            }
+            _ => {}
+        }
+        if keep_alive.is_some_and(is_due) {
+            cx.send(&KeepAliveInfo::default());
+        }
+        self.note_sent(now, sent, out);
     }
 
     fn close_if_drained(&mut self, out: &mut Outbound) {
@@ -375,6 +429,8 @@ impl Connection {
     fn close(&mut self, close: Close, out: &mut Outbound) {
         self.state = State::Closed;
         self.stalled = None;
+        self.upload = None;
+        self.outgoing = None;
         self.inactivity = None;
         out.close = Some(close);
     }
@@ -435,7 +491,7 @@ impl protocol::Connection for Connection {
         {
             inactivity.received(now);
         }
-        let result = self.read(now, input, out);
+        let result = self.buffering_output(out, |this, out| this.read(now, input, out));
         if matches!(self.state, State::Closed) {
             input.clear();
         }
@@ -446,7 +502,11 @@ impl protocol::Connection for Connection {
 
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         let (sent, was_paused) = (out.bytes.len(), self.paused());
-        self.handle_event(now, event, out);
+        if !self.upload_event(now, &event, out)
+            && let Some(event) = self.download_event(now, event, out)
+        {
+            self.handle_event(now, event, out);
+        }
         self.note_sent(now, sent, out);
         if let Some(inactivity) = self.inactivity.as_mut().filter(|_| was_paused) {
             inactivity.received(now);
@@ -470,41 +530,21 @@ impl protocol::Connection for Connection {
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
-        let is_due = |at: Instant| at <= now.monotonic;
-        if let Some(inactivity) = &self.inactivity
-            && self.timeout_at().is_some_and(is_due)
-        {
-            let reason = format!(
-                "AMQ229014: Did not receive data within the {}ms connection TTL. The connection will now be closed.",
-                inactivity.duration.as_millis()
-            );
-            return self.close(Close::Refused(reason), out);
-        }
-        let sent = out.bytes.len();
-        let keep_alive = self
-            .inactivity
-            .as_ref()
-            .map(InactivityMonitor::keep_alive_at);
-        let (state, mut cx) = self.split(now, out);
-        match state {
-            State::Connected(client) => client.consumers.expire_pulls(&mut cx),
-            State::Refused(until, reason) if is_due(*until) => {
-                let reason = mem::take(reason);
-                return self.close(Close::Refused(reason), out);
-            }
-            _ => {}
-        }
-        if keep_alive.is_some_and(is_due) {
-            cx.send(&KeepAliveInfo::default());
-        }
-        self.note_sent(now, sent, out);
+        self.buffering_output(out, |this, out| this.handle_deadline(now, out));
     }
 
     fn paused(&self) -> bool {
         match &self.state {
+            _ if self.outgoing.as_ref().is_some_and(|it| it.is_full()) => true,
             State::AwaitingWireFormat | State::AwaitingConnectionInfo | State::Refused(..) => false,
             State::Connected(client) => {
-                self.stalled.is_some() || self.requests.is_full() || client.must_wait()
+                self.stalled.is_some()
+                    || self.requests.is_full()
+                    || client.must_wait()
+                    || self
+                        .upload
+                        .as_ref()
+                        .is_some_and(|upload| upload.must_wait())
             }
             State::AwaitingLogin(_)
             | State::AwaitingClientId(_)

@@ -20,8 +20,8 @@ use bytes::{Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::UploadId;
 use hind_model::message::properties::{
-    CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, REPLY_TO, ROUTING_TYPE,
-    SCHEDULED_DELIVERY, TEXT_IS_NULL,
+    CONNECTION_CLIENT_ID, CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, REPLY_TO,
+    ROUTING_TYPE, SCHEDULED_DELIVERY, TEXT_IS_NULL,
 };
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use hind_model::time::Now;
@@ -152,11 +152,12 @@ pub(crate) fn message(
     from: &codec::Message,
     content: &Content,
     address: &Address,
+    client_id: &str,
     detects_duplicates: bool,
     now: Now,
 ) -> Result<Message, InvalidMessage> {
-    /// The properties that every message gets, without the text of its id, in bytes.
-    const COMMON: usize = 75;
+    /// The properties that every message gets, without the texts of the two ids, in bytes.
+    const COMMON: usize = 91;
     let encoded = from.properties.as_deref().unwrap_or_default();
     if encoded.len() > PROPERTIES_MAX {
         return Err(InvalidMessage::PropertiesTooLong);
@@ -168,12 +169,14 @@ pub(crate) fn message(
     let key = from.message_id.as_ref().and_then(message_id::key);
     let key_length = key.as_ref().map_or(0, String::len);
     let duplicate_id = usize::from(detects_duplicates) * (DUPLICATE_ID.len() + 7 + key_length);
-    let capacity = COMMON + key_length + duplicate_id + encoded.len() + 2 * own.len();
+    let capacity =
+        COMMON + key_length + client_id.len() + duplicate_id + encoded.len() + 2 * own.len();
     let mut builder = PropertiesBuilder::with_capacity(capacity);
     push_text(header::MESSAGE_ID, key.as_deref(), &mut builder);
     let routing = i8::from(address.routing == RoutingType::Anycast);
     builder.push(ROUTING_TYPE, Value::Byte(routing));
     builder.push(header::BROKER_IN_TIME, Value::Long(now.wall.cast_signed()));
+    builder.push(CONNECTION_CLIENT_ID, Value::Text(client_id));
     push_jms_headers(from, &mut builder);
     push_openwire_fields(from, &mut builder);
     if content.is_null {
@@ -274,7 +277,7 @@ fn push_properties(own: Map<'_>, now: Now, builder: &mut PropertiesBuilder) -> b
         {
             let at = now.wall.cast_signed().saturating_add(delay);
             builder.push(SCHEDULED_DELIVERY, Value::Long(at));
-        } else if !name.starts_with(header::PREFIX) {
+        } else if !name.starts_with(header::PREFIX) && name != CONNECTION_CLIENT_ID {
             builder.push(&name, value);
         }
     }

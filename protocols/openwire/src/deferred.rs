@@ -152,6 +152,8 @@ fn request_credit(lane: Lane, session: SessionId, send: &Send, cx: &mut Context<
 
 fn size(command: &Command) -> u64 {
     match command {
+        // Its body takes space on the disk.
+        Command::Send(_, send) if send.upload.is_some() => BYTES_MAX,
         Command::Send(_, send) => OVERHEAD + send.message.size(),
         _ => OVERHEAD,
     }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Sends a delivery to its consumer as a `MessageDispatch`.
 
+use bytes::BytesMut;
 use hind_model::command::{ConsumerCommand, Deliveries, Outcome, Settle};
 use hind_model::event::Delivery;
 use hind_model::protocol::Segments;
 
-use crate::codec::{Encoder, Header, MessageDispatch};
+use crate::codec::{Encoder, Header, Message, MessageDispatch};
 use crate::consumer::Consumers;
 use crate::context::Context;
 use crate::convert::{self, Receiver};
@@ -14,7 +15,7 @@ use crate::dispatched::Dispatch;
 impl Consumers {
     /// Sends a delivery whose body is in memory.
     pub fn deliver(&mut self, delivery: &Delivery, cx: &mut Context<'_>) {
-        let Some(mut dispatch) = self.dispatch(delivery, cx) else {
+        let Some(mut dispatch) = self.dispatch(delivery, convert::outgoing, cx) else {
             return;
         };
         let message = dispatch.message.as_mut();
@@ -40,6 +41,7 @@ impl Consumers {
     pub fn dispatch(
         &mut self,
         delivery: &Delivery,
+        convert: fn(&Delivery, &Receiver<'_>, &mut BytesMut) -> Message,
         cx: &mut Context<'_>,
     ) -> Option<MessageDispatch> {
         // The engine requeues the deliveries of a closed consumer.
@@ -51,13 +53,7 @@ impl Consumers {
             }
             if !self.cancel_pull(key) {
                 // The pull has timed out, or another part has answered it.
-                let release = ConsumerCommand::Settle(Settle {
-                    deliveries: Deliveries::One(delivery.delivery),
-                    outcome: Outcome::Released,
-                    transaction: None,
-                    ticket: None,
-                });
-                cx.submit_for(delivery.consumer, release);
+                settle(delivery, Outcome::Released, cx);
                 return None;
             }
         }
@@ -78,7 +74,7 @@ impl Consumers {
             options: cx.options,
             version: cx.encoder.format().version,
         };
-        let message = convert::outgoing(delivery, &receiver, cx.out.scratch.bytes());
+        let message = convert(delivery, &receiver, cx.out.scratch.bytes());
         let destination = Some(part.destination.clone());
         let id = message.message_id.as_ref();
         consumer
@@ -92,4 +88,43 @@ impl Consumers {
             redelivery_counter: i32::try_from(delivery.attempts).unwrap_or(i32::MAX),
         })
     }
+
+    /// Takes back the last dispatch, which could not be sent, and settles it with `outcome` if the engine has not.
+    pub fn withdraw(
+        &mut self,
+        delivery: &Delivery,
+        outcome: Option<Outcome>,
+        cx: &mut Context<'_>,
+    ) {
+        let Some((_, consumer)) = self.of_part(delivery.consumer) else {
+            return;
+        };
+        let is_same =
+            |it: &mut Dispatch| (it.part, it.delivery) == (delivery.consumer, delivery.delivery);
+        let Some(dispatch) = consumer.dispatched.list.pop_back_if(is_same) else {
+            return;
+        };
+        if let Some(outcome) = outcome.filter(|_| !consumer.is_browser) {
+            settle(delivery, outcome, cx);
+        }
+        if consumer.prefetch == 0 && !consumer.is_browser {
+            // The client still waits for the answer to its pull.
+            consumer.send_end(cx);
+        } else if !dispatch.is_credited || consumer.is_browser {
+            consumer
+                .part(delivery.consumer)
+                .into_iter()
+                .for_each(|part| part.grant(1, cx));
+        }
+    }
+}
+
+fn settle(delivery: &Delivery, outcome: Outcome, cx: &mut Context<'_>) {
+    let settle = ConsumerCommand::Settle(Settle {
+        deliveries: Deliveries::One(delivery.delivery),
+        outcome,
+        transaction: None,
+        ticket: None,
+    });
+    cx.submit_for(delivery.consumer, settle);
 }

@@ -7,11 +7,11 @@
 //!                     ├─ handshake, inactivity   wire format, login, keep-alives
 //!                     └─ client
 //!                          ├─ session, resource  sessions, destinations, unsubscribing
-//!                          ├─ producer           convert; deferred while the destination is full
+//!                          ├─ producer           convert; upload if large or compressed; deferred while the destination is full
 //!                          ├─ consumer           source; prefetch for windows, pulls and browsers
 //!                          ├─ acknowledgement    dispatched
 //!                          └─ transaction, xa    replay after a failover
-//! events ─▶ connection ─▶ requests (responses) or delivery (dispatches) ─▶ codec ─▶ bytes
+//! events ─▶ connection ─▶ requests (responses) or delivery (dispatches; download if large) ─▶ codec ─▶ bytes
 //! ```
 //!
 //! There is no formal specification. The reference is the traffic recorded between unmodified clients and both Artemis 2.44 and

@@ -80,7 +80,7 @@ impl Consumer {
     }
 
     /// Sends a dispatch without a message, which ends a pull or a browse.
-    fn send_end(&self, cx: &mut Context<'_>) {
+    pub fn send_end(&self, cx: &mut Context<'_>) {
         cx.send(&MessageDispatch {
             consumer_id: self.id.clone(),
             destination: self.parts.first().map(|part| part.destination.clone()),

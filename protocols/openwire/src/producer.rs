@@ -39,7 +39,7 @@ struct Producer {
 #[derive(Debug)]
 pub(crate) struct Producers {
     open: BTreeMap<(i64, i64), Producer>,
-    addresses: Addresses,
+    pub addresses: Addresses,
     /// A message's id is its duplicate id, because the client repeats unconfirmed sends after a failover.
     detects_duplicates: bool,
 }
@@ -190,10 +190,18 @@ impl Client {
         let destination = message.destination.as_ref();
         let destination = destination
             .ok_or_else(|| throwable(INVALID_DESTINATION, "The message has no destination."))?;
+        let client_id = &self.sessions.client_id;
         let mut converted = SmallVec::<[_; 1]>::new();
         for address in self.producers.addresses.get(destination, cx.options)? {
             let detects_duplicates = self.producers.detects_duplicates && !address.is_temporary;
-            let copy = convert::message(message, content, address, detects_duplicates, cx.now);
+            let copy = convert::message(
+                message,
+                content,
+                address,
+                client_id,
+                detects_duplicates,
+                cx.now,
+            );
             let copy = copy.map_err(|why| throwable(MESSAGE_FORMAT, why))?;
             converted.push((copy.into(), address.routing));
         }

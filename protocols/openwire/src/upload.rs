@@ -85,6 +85,8 @@ struct Body {
     /// The upload, until the engine has answered its end.
     window: Option<UploadWindow>,
     is_written: bool,
+    /// The broker blocks producers, so the file must not grow.
+    is_blocked: bool,
 }
 
 impl Upload {
@@ -114,6 +116,7 @@ impl Upload {
                 buffered: BytesMut::new(),
                 window: None,
                 is_written: false,
+                is_blocked: false,
             },
             is_null: false,
             is_resuming: false,
@@ -183,7 +186,7 @@ impl Upload {
             let Stage::Converting(steps) = &mut self.stage else {
                 return;
             };
-            if self.body.must_wait() {
+            if self.is_resuming || self.body.must_wait() {
                 return;
             }
             let step = steps.step();
@@ -228,16 +231,32 @@ impl Upload {
             }
             Event::Window(RESUME, _) => self.is_resuming = false,
             Event::Done(ticket) if is_own(ticket) => self.body.replied(*ticket),
+            // These end the connection.
+            Event::Refused(_, Refusal::Stopping | Refusal::StorageFailure) => return false,
             Event::Refused(Some(ticket), refusal) if is_own(ticket) => {
                 self.body.replied(*ticket);
                 self.fail(Failure::Refused(refusal.clone()), commands);
             }
             _ => return false,
         }
-        if !self.is_resuming {
-            self.convert(commands);
-        }
+        self.convert(commands);
         true
+    }
+
+    /// Stops or continues the writing of a file.
+    pub fn set_blocked(&mut self, is_blocked: bool, commands: &mut Vec<Command>) {
+        self.body.is_blocked = is_blocked;
+        self.convert(commands);
+    }
+
+    /// The length of the content on the wire, in bytes.
+    pub fn content_length(&self) -> usize {
+        self.length as usize
+    }
+
+    /// The command that discards the body of a message that is not sent.
+    pub fn abort(id: UploadId) -> Command {
+        UploadWindow::new(id).abort()
     }
 
     /// Whether the connection must not read: the window is full, or the frame has ended and the message is not sent yet.
@@ -257,7 +276,7 @@ impl Upload {
         let upload = upload.map(|target| target.id);
         let content = match self.failure {
             Some(failure) => {
-                commands.extend(upload.map(|id| UploadWindow::new(id).abort()));
+                commands.extend(upload.map(Self::abort));
                 Err(failure)
             }
             None => Ok(Content {
@@ -314,7 +333,8 @@ impl Body {
     }
 
     fn must_wait(&self) -> bool {
-        self.window.as_ref().is_some_and(UploadWindow::must_wait)
+        let window = self.window.as_ref();
+        window.is_some_and(|window| self.is_blocked || window.must_wait())
     }
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Tests of the conversion of whole messages, in both directions.
 
+use std::borrow::Cow;
+
 use hind_model::event::Delivery;
 use hind_model::id::{self, ConsumerId, DeliveryId};
 use hind_model::message::properties::{ORIGINAL_ADDRESS, VALIDATED_USER};
@@ -14,6 +16,10 @@ use crate::codec::{Blob, Destination, DestinationKind, Id, MessageId, ProducerId
 use crate::options::Options;
 
 const WALL: u64 = 1_800_000_000_000;
+const CLIENT_ID: (&str, primitive::Value<'_>) = (
+    CONNECTION_CLIENT_ID,
+    primitive::Value::Text(Cow::Borrowed("joe's")),
+);
 const ID: &str = "ID:host-1:1:2:3:4";
 
 fn queue(name: &str) -> Destination {
@@ -48,6 +54,7 @@ fn sent(kind: MessageKind, content: Option<&[u8]>) -> codec::Message {
         producer_id,
         destination: Some(queue("q")),
         content: content.map(Bytes::copy_from_slice),
+        properties: map(&[CLIENT_ID]),
         broker_in_time: WALL.cast_signed(),
         ..codec::Message::default()
     }
@@ -59,7 +66,14 @@ fn try_store(from: &codec::Message, detects_duplicates: bool) -> Result<Message,
         wall: WALL,
         ..Now::default()
     };
-    message(from, &content(from)?, &address, detects_duplicates, now)
+    message(
+        from,
+        &content(from)?,
+        &address,
+        "joe's",
+        detects_duplicates,
+        now,
+    )
 }
 
 fn stored(from: &codec::Message) -> Message {
@@ -103,6 +117,7 @@ fn foreign(properties: &[(&str, Value<'_>)]) -> Message {
 fn complete() -> codec::Message {
     let brokers = |names: [&str; 2]| Some(names.map(|name| BrokerId { value: name.into() }).into());
     let properties = [
+        CLIENT_ID,
         ("null", primitive::Value::Null),
         ("bool", primitive::Value::Bool(true)),
         ("byte", primitive::Value::Byte(-1)),
@@ -210,6 +225,10 @@ fn a_delay_schedules_the_message_and_the_brokers_own_headers_cannot_be_set() {
     from.properties = map(&[
         (SCHEDULED_DELAY, primitive::Value::Long(500)),
         (header::COMPRESSED, primitive::Value::Bool(true)),
+        (
+            CONNECTION_CLIENT_ID,
+            primitive::Value::Text("another".into()),
+        ),
     ]);
     let message = stored(&from);
     let at = Value::Long(WALL.cast_signed() + 500);
