@@ -22,8 +22,8 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
         HaEvent::ServesAlone { epoch } => serving_alone(*epoch),
         HaEvent::TakesOver => pair::TAKING_OVER.line(format!("{node_id} to become 'active'")),
         HaEvent::MayNotTakeOver => pair::NO_FAILOVER.line(
-            "No failover: the active server is unreachable, but may still be running. This server stays passive to avoid \
-             split brain. Restore the connection; if the active server is down, run `artemis activation force`.",
+            "No failover: the active server is unreachable, but may still be running. This server does not take over, \
+             to avoid split brain. Restore the connection; if the active server is down, run `artemis activation force`.",
         ),
         HaEvent::Forced { epoch } => activation_forced(*epoch),
         HaEvent::NotForced => pair::FORCE_IGNORED.line(
