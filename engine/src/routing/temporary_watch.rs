@@ -84,9 +84,7 @@ impl TemporaryWatch {
 
     /// See [`AdvisoryCommand::WatchAll`].
     pub fn watch_all(&mut self, client: ConnectionId, events: &mut Events) {
-        if !self.of_all.insert(client) {
-            return;
-        }
+        self.of_all.insert(client);
         for name in std::mem::take(&mut self.watchers.entry(client).or_default().names) {
             self.unwatch(client, &name);
         }

@@ -3,6 +3,7 @@
 
 mod access;
 mod addresses;
+mod advisories;
 mod audit;
 mod basics;
 mod broker;
@@ -28,6 +29,7 @@ mod management;
 mod merge;
 mod merge_resources;
 mod non_destructive;
+mod openwire;
 mod operations;
 mod page_faults;
 mod page_memory;
@@ -46,6 +48,7 @@ mod session_control;
 mod shared_store;
 mod shared_subscriptions;
 mod slow_consumers;
+mod temporary_watch;
 mod termini;
 mod transactions;
 mod undelivered;

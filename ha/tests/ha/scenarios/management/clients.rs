@@ -5,6 +5,7 @@ use hind_engine::management::facts::ConnectionFacts;
 use hind_ha::Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::{Command, Producer, SessionCommand};
 use hind_model::id::ConnectionId;
 use hind_model::security::permissions::{Permission, Permissions};
 use serde_json::Value;
@@ -130,4 +131,40 @@ fn management_needs_the_permission_to_manage() {
             "refused AMQ229032: User: bob does not have permission='MANAGE' on address activemq.management"
         ]
     );
+}
+
+#[test]
+fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
+    let mut broker = Broker::managed(Settings::default());
+    broker.connect(2, "bob");
+    let facts = ConnectionFacts {
+        protocol: "OPENWIRE",
+        ..ConnectionFacts::default()
+    };
+    broker.input(Input::Introduced(ConnectionId(2), facts.into()));
+    for (id, address) in [(1, Some("orders")), (2, None), (3, Some("closed"))] {
+        let producer = Producer {
+            id,
+            name: format!("ID:client:1:1:{id}").into(),
+            address: address.map(Into::into),
+        };
+        let add = SessionCommand::AddProducer(Box::new(producer));
+        broker.ask(2, Command::Session(SESSION, add));
+    }
+    broker.ask(2, Command::Session(SESSION, SessionCommand::RemoveProducer(3)));
+    broker.send(2, message("orders", "m"), Some(Anycast));
+    let of_openwire = r#"{"field":"protocol","operation":"EQUALS","value":"OPENWIRE"}"#;
+    let producers = broker.list("listProducers", of_openwire);
+    let producers = producers["data"].as_array().expect("a list").iter();
+    let mut shown = Vec::from_iter(producers.map(|it| format!("{} {}", it["name"], it["address"])));
+    shown.sort();
+    let expected = [
+        r#""ID:client:1:1:1" "orders""#,
+        r#""ID:client:1:1:2" "ANONYMOUS""#,
+    ];
+    assert_eq!(shown, expected);
+    let sessions = broker.list("listSessions", of_openwire);
+    assert_eq!(sessions["data"][0]["producerCount"], 2);
+    let connections = broker.list("listConnections", of_openwire);
+    assert_eq!(connections["data"][0]["implementation"], "OpenWireConnection");
 }
