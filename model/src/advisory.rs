@@ -40,6 +40,9 @@ pub enum AdvisoryCommand {
     Consumer(ConsumerId, Box<Presence>),
     /// Management shows the consumer's queue and address as internal, if they belong to an advisory topic.
     MarkInternal(ConsumerId),
+    /// Reports an auto-created queue as a temporary destination from now on. After a failover, a reply can create the queue
+    /// before its owner does.
+    MarkTemporary(Arc<str>),
     /// Requests [`TemporaryChanges`] for one name. The connection assumes that the destination exists, and is notified at
     /// once if it does not. Ignored beyond [`AdvisoryCommand::WATCHED_MAX`] names.
     Watch(Arc<str>),

@@ -46,6 +46,12 @@ impl Router {
                 }
             }
             AdvisoryCommand::MarkInternal(id) => self.mark_internal((from, id)),
+            AdvisoryCommand::MarkTemporary(name) => {
+                let queue = self.cx.state.queues.named(&name);
+                if let Some(queue) = queue.filter(|queue| queue.record.auto_created) {
+                    self.advise_of_temporary(queue.id(), turn);
+                }
+            }
             AdvisoryCommand::Watch(name) => self.temporary.watch(from, name, turn.events),
             AdvisoryCommand::Unwatch(name) => self.temporary.unwatch(from, &name),
             AdvisoryCommand::WatchAll(ticket) => {
@@ -114,8 +120,9 @@ impl Router {
             RoutingType::Multicast => ReplyKind::TemporaryTopic,
         };
         let (name, owner) = (queue.name().clone(), queue.owner);
-        self.temporary.add(kind, &name, turn.events);
-        self.advise_of_destination(kind, &name, false, owner, turn);
+        if self.temporary.add(kind, &name, turn.events) {
+            self.advise_of_destination(kind, &name, false, owner, turn);
+        }
     }
 
     /// Publishes that a queue was created or is about to be deleted, if it is a destination.

@@ -43,11 +43,14 @@ impl TemporaryWatch {
         self.destinations.iter().map(|(name, kind)| (*kind, name))
     }
 
-    /// Records a new temporary destination.
-    pub fn add(&mut self, kind: ReplyKind, name: &Arc<str>, events: &mut Events) {
-        self.destinations.insert(name.clone(), kind);
+    /// Records a temporary destination. Returns whether it is new.
+    pub fn add(&mut self, kind: ReplyKind, name: &Arc<str>, events: &mut Events) -> bool {
+        if self.destinations.insert(name.clone(), kind).is_some() {
+            return false;
+        }
         self.peak = self.peak.max(self.destinations.len());
         self.broadcast(name, TemporaryChanges::Created(kind, name.clone()), events);
+        true
     }
 
     /// Records the deletion of a queue. Returns the kind of destination, if it was a temporary one.

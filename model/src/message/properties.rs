@@ -25,7 +25,7 @@ pub const ACTUAL_EXPIRY: &str = "_AMQ_ACTUAL_EXPIRY";
 /// When a scheduled message is to be delivered, ms since 1970.
 pub const SCHEDULED_DELIVERY: &str = "_AMQ_SCHED_DELIVERY";
 /// Why an OpenWire consumer had a message dead-lettered.
-pub const DELIVERY_FAILURE_CAUSE: &str = "dlqDeliveryFailureCause";
+pub const DELIVERY_FAILURE_CAUSE: &str = "__HDR_dlqDeliveryFailureCause";
 /// The duplicate-detection id.
 pub const DUPLICATE_ID: &str = "_AMQ_DUPL_ID";
 /// The message group.

@@ -7,6 +7,7 @@ use hind_model::command::{self, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::security::user::Identity;
 
+use crate::advisory::{self, temporary::TemporaryAdvisories};
 use crate::codec::{Command, ConnectionInfo, Header, Id, RemoveInfo, Throwable};
 use crate::consumer::Consumers;
 use crate::context::Context;
@@ -29,6 +30,8 @@ pub(crate) struct Client {
     pub consumers: Consumers,
     pub transactions: Transactions,
     pub deferred: DeferredSends,
+    /// The advisory about the connection, until its client id is granted.
+    pub announcement: Option<command::Command>,
     temporary: TemporaryDestinations,
 }
 
@@ -66,6 +69,7 @@ impl Client {
             consumers: Consumers::new(cx.now),
             transactions: Transactions::new(info.failover_reconnect, cx.now),
             deferred: DeferredSends::default(),
+            announcement: advisory::announce_connection(info, cx.options),
             temporary: TemporaryDestinations::default(),
         })
     }
@@ -76,6 +80,15 @@ impl Client {
         self.transactions.replay.observe(&command);
         let result = match command {
             Command::Message(message) => self.send(&message, cx),
+            Command::MessageAck(ack) if cx.temporary.is_consumer(&ack.consumer_id) => {
+                cx.respond(header);
+                Ok(())
+            }
+            Command::ConsumerInfo(info) if TemporaryAdvisories::is_requested_by(&info) => {
+                cx.advise(|it, commands| it.subscribe(info.consumer_id, commands));
+                cx.respond(header);
+                Ok(())
+            }
             Command::MessageAck(ack) => {
                 self.acknowledge(&ack, cx);
                 Ok(())
@@ -117,12 +130,16 @@ impl Client {
                 self.producers.remove((id.session_id, id.value), cx);
                 None
             }
+            Id::Consumer(id) if cx.temporary.is_consumer(id) => {
+                cx.temporary.unsubscribe(&mut cx.out.commands);
+                None
+            }
             Id::Consumer(id) => {
                 self.consumers.remove(id, last_delivered, cx);
                 None
             }
             Id::Session(id) => {
-                self.producers.forget_session(id.value);
+                self.producers.forget_session(id.value, cx);
                 self.consumers
                     .remove_all(Some(id.value), last_delivered, cx);
                 self.sessions.remove(id.value)
@@ -159,7 +176,8 @@ impl Client {
                 self.producers.remove((*session, *value), cx);
             }
             Purpose::CreateTemporary(destination) => {
-                self.temporary.created(destination, &mut request.refusal);
+                self.temporary
+                    .created(destination, &mut request.refusal, cx);
             }
             Purpose::Pull(consumer, number) => self.consumers.end_pull(*consumer, *number, cx),
             Purpose::Browse(part, credit) => self.consumers.browsed(*part, *credit, cx),
@@ -191,6 +209,7 @@ impl Client {
 
     /// Closes everything that the client has in the engine, and then responds to `header`.
     pub fn close(self, header: Header, cx: &mut Context<'_>) {
+        cx.temporary.unsubscribe(&mut cx.out.commands);
         self.temporary.delete_all(self.sessions.root, cx);
         for session in self.transactions.branches.into_sessions() {
             cx.submit(command::Command::Session(

@@ -15,6 +15,7 @@ use hind_model::protocol::{self, Close, Outbound, PeerViolation};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
+use crate::advisory::temporary::TemporaryAdvisories;
 use crate::client::Client;
 use crate::codec::{
     Command, ConnectionInfo, Decoded, Decoder, Encoder, Header, Id, KeepAliveInfo, Limits,
@@ -52,6 +53,7 @@ pub struct Connection {
     decoder: Decoder,
     encoder: Encoder,
     requests: Requests,
+    temporary: TemporaryAdvisories,
     state: State,
     inactivity: Option<InactivityMonitor>,
     failover: Failover,
@@ -94,6 +96,7 @@ impl Connection {
             decoder: Decoder::default(),
             encoder: Encoder::default(),
             requests: Requests::default(),
+            temporary: TemporaryAdvisories::default(),
             state: State::AwaitingWireFormat,
             inactivity: None,
             failover: Failover::default(),
@@ -112,6 +115,7 @@ impl Connection {
             is_blocked: self.block.is_some(),
             encoder: &mut self.encoder,
             requests: &mut self.requests,
+            temporary: &mut self.temporary,
             out,
         };
         (&mut self.state, cx)
@@ -271,7 +275,8 @@ impl Connection {
     fn connected(&mut self, now: Now, request: Request, out: &mut Outbound) {
         let (state, mut cx) = self.split(now, out);
         *state = match (mem::replace(state, State::Closed), request.refusal) {
-            (State::AwaitingClientId(client), None) => {
+            (State::AwaitingClientId(mut client), None) => {
+                cx.out.commands.extend(client.announcement.take());
                 cx.respond(request.header);
                 State::Connected(client)
             }
@@ -385,6 +390,9 @@ impl Connection {
             }
             (Event::Blocked(block), _) => self.set_block(now, Some(block), out),
             (Event::Unblocked, _) => self.set_block(now, None, out),
+            (Event::Temporary(changes), (_, mut cx)) => {
+                cx.advise(|it, commands| it.changed(&changes, commands));
+            }
             _ => {}
         }
     }

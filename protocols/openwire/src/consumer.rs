@@ -249,6 +249,11 @@ impl Consumers {
                 Some(_) => part.look_for_end(cx),
                 None => cx.submit_for(part.id, ConsumerCommand::KeepOnRollback),
             }
+            if source.is_exclusive {
+                cx.submit_for(part.id, ConsumerCommand::Exclusive);
+            }
+            let announce = source.announcement.map(|it| it.command(part.id));
+            cx.out.commands.extend(announce);
         }
     }
 

@@ -7,6 +7,7 @@ use hind_model::id::{ConsumerId, Ticket};
 use hind_model::protocol::Outbound;
 use hind_model::time::Now;
 
+use crate::advisory::temporary::TemporaryAdvisories;
 use crate::codec::{
     ConnectionError, Encoder, ExceptionResponse, Header, RemoveInfo, Response, Structure, Throwable,
 };
@@ -24,6 +25,7 @@ pub(crate) struct Context<'a> {
     pub is_blocked: bool,
     pub encoder: &'a mut Encoder,
     pub requests: &'a mut Requests,
+    pub temporary: &'a mut TemporaryAdvisories,
     pub out: &'a mut Outbound,
 }
 

@@ -51,7 +51,7 @@ pub(crate) mod header {
     /// The subject of an advisory, encoded by [`data_structure`](super::data_structure).
     pub const DATA_STRUCTURE: &str = "__HDR_DATASTRUCTURE";
     /// Why a consumer rejected a dead letter.
-    pub const FAILURE_CAUSE: &str = "__HDR_dlqDeliveryFailureCause";
+    pub const FAILURE_CAUSE: &str = hind_model::message::properties::DELIVERY_FAILURE_CAUSE;
     /// Marks a blob message, and is null if that has no URL.
     pub const BLOB_URL: &str = "__HDR_BLOB_URL";
     pub const BLOB_MIME_TYPE: &str = "__HDR_BLOB_MIME_TYPE";

@@ -6,6 +6,7 @@ use hind_model::command::{ConsumerCommand, Deliveries, Outcome, Settle};
 use hind_model::event::Delivery;
 use hind_model::protocol::Segments;
 
+use crate::advisory;
 use crate::codec::{Encoder, Header, Message, MessageDispatch};
 use crate::consumer::Consumers;
 use crate::context::Context;
@@ -74,7 +75,12 @@ impl Consumers {
             options: cx.options,
             version: cx.encoder.format().version,
         };
+        let completed = advisory::completed(delivery, cx.options);
+        let delivery = completed.as_ref().unwrap_or(delivery);
         let message = convert(delivery, &receiver, cx.out.scratch.bytes());
+        if let Some(reply_to) = &message.reply_to {
+            cx.advise(|it, commands| it.mention(reply_to, commands));
+        }
         let destination = Some(part.destination.clone());
         let id = message.message_id.as_ref();
         consumer

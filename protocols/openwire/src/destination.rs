@@ -14,7 +14,8 @@ use crate::options::Options;
 /// The most destinations in a composite.
 pub(crate) const PARTS_MAX: usize = 256;
 
-const WILDCARDS: WildcardSyntax = WildcardSyntax {
+/// The wildcard syntax of OpenWire clients.
+pub(crate) const WILDCARDS: WildcardSyntax = WildcardSyntax {
     delimiter: '.',
     any_words: '>',
     single_word: '*',
@@ -189,7 +190,8 @@ pub(crate) fn parse(text: &str, otherwise: DestinationKind) -> Option<Destinatio
     }
 }
 
-fn named(kind: DestinationKind, name: &str) -> Option<Destination> {
+/// A destination of this name, unless a client could not read it.
+pub(crate) fn named(kind: DestinationKind, name: &str) -> Option<Destination> {
     is_readable(name).then(|| Destination {
         kind,
         name: name.into(),

@@ -8,7 +8,8 @@
 //!                     └─ client
 //!                          ├─ session, resource  sessions, destinations, unsubscribing
 //!                          ├─ producer           convert; upload if large or compressed; deferred while the destination is full
-//!                          ├─ consumer           source; prefetch for windows, pulls and browsers
+//!                          ├─ consumer           source, virtual_topic; prefetch for windows, pulls and browsers
+//!                          ├─ advisory           announcements; temporary destinations that the client may send to
 //!                          ├─ acknowledgement    dispatched
 //!                          └─ transaction, xa    replay after a failover
 //! events ─▶ connection ─▶ requests (responses) or delivery (dispatches; download if large) ─▶ codec ─▶ bytes
@@ -19,6 +20,7 @@
 #![forbid(unsafe_code)]
 
 mod acknowledgement;
+mod advisory;
 mod client;
 pub mod codec;
 mod connection;
@@ -44,7 +46,9 @@ mod session;
 mod source;
 mod transaction;
 mod upload;
+mod virtual_topic;
 mod xa;
 
 pub use connection::Connection;
 pub use options::Options;
+pub use virtual_topic::VirtualTopics;

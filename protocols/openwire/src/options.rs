@@ -7,6 +7,8 @@ use std::time::Duration;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 
+use crate::virtual_topic::VirtualTopics;
+
 /// The OpenWire options of one acceptor.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Options {
@@ -19,10 +21,10 @@ pub struct Options {
     pub use_keep_alive: bool,
     /// `supportAdvisory`: publishes advisory messages.
     pub support_advisory: bool,
-    /// `suppressInternalManagementObjects`: hides the addresses and queues of advisories from management.
+    /// `suppressInternalManagementObjects`: management shows the addresses and queues of advisories as internal.
     pub suppress_internal_management_objects: bool,
-    /// `virtualTopicConsumerWildcards` as written: `pattern;words[;selectorAware=true]`, separated by commas.
-    pub virtual_topic_consumer_wildcards: String,
+    /// `virtualTopicConsumerWildcards`: the queue names that stand for subscriptions of a topic.
+    pub virtual_topics: VirtualTopics,
     /// `virtualTopicConsumerLruCacheMax`. It has no effect: a name is mapped once for each consumer.
     pub virtual_topic_cache_max: u32,
     /// `openWireDestinationCacheSize`: how many parsed destinations a connection remembers.
@@ -70,7 +72,7 @@ impl Default for Options {
             use_keep_alive: true,
             support_advisory: true,
             suppress_internal_management_objects: true,
-            virtual_topic_consumer_wildcards: String::new(),
+            virtual_topics: VirtualTopics::default(),
             virtual_topic_cache_max: 10_000,
             destination_cache_size: 16,
             duplicate_detection_on_failover: true,
@@ -141,7 +143,7 @@ impl Options {
             "suppressInternalManagementObjects" => {
                 self.suppress_internal_management_objects = truth(value)?;
             }
-            "virtualTopicConsumerWildcards" => self.virtual_topic_consumer_wildcards = value.into(),
+            "virtualTopicConsumerWildcards" => self.virtual_topics = VirtualTopics::parse(value)?,
             "virtualTopicConsumerLruCacheMax" => self.virtual_topic_cache_max = count(value)?,
             "openWireDestinationCacheSize" => self.destination_cache_size = count(value)?,
             "openwireUseDuplicateDetectionOnFailover" => {

@@ -11,7 +11,7 @@ use hind_model::id::SessionId;
 use smallvec::SmallVec;
 
 use crate::client::Client;
-use crate::codec::{Header, Message, ProducerAck, ProducerInfo, Throwable};
+use crate::codec::{Destination, Header, Message, ProducerAck, ProducerInfo, Throwable};
 use crate::context::Context;
 use crate::convert::{self, Content};
 use crate::deferred::Lane;
@@ -33,6 +33,8 @@ struct Producer {
     /// Its id in management.
     number: u64,
     has_window: bool,
+    /// The temporary destinations that it sends to.
+    temporary: Vec<Destination>,
 }
 
 /// The open producers, by the numbers of their session and their own.
@@ -80,11 +82,13 @@ impl Producers {
             address: info.destination.as_ref().map(|it| listed(&it.name)),
         }));
         cx.submit(Command::Session(session, producer));
+        let temporary = cx.advise_for_producer(info);
+        // A late reply must not auto-create a lasting queue in place of a deleted temporary one.
         let targets = addresses
             .iter()
-            .filter(|it| !it.name.starts_with(advisory::PREFIX));
+            .filter(|it| !it.is_temporary && !it.name.starts_with(advisory::PREFIX));
         match targets.clone().count() {
-            0 => cx.respond(info.header),
+            0 => cx.respond_when_advised(info),
             count => {
                 let ticket =
                     cx.requests
@@ -105,6 +109,7 @@ impl Producers {
                 session,
                 number,
                 has_window,
+                temporary,
             },
         );
         Ok(())
@@ -114,14 +119,22 @@ impl Producers {
         if let Some(producer) = self.open.remove(&key) {
             let remove = SessionCommand::RemoveProducer(producer.number);
             cx.submit(Command::Session(producer.session, remove));
+            cx.temporary
+                .remove_producer(&producer.temporary, &mut cx.out.commands);
         }
     }
 
     /// Forgets the producers of a session that closes.
-    pub fn forget_session(&mut self, session: i64) {
+    pub fn forget_session(&mut self, session: i64, cx: &mut Context<'_>) {
         let of_session = self.open.range((session, i64::MIN)..=(session, i64::MAX));
         for key in Vec::from_iter(of_session.map(|(key, _)| *key)) {
-            self.open.remove(&key);
+            let temporary = self
+                .open
+                .remove(&key)
+                .map(|it| it.temporary)
+                .unwrap_or_default();
+            cx.temporary
+                .remove_producer(&temporary, &mut cx.out.commands);
         }
     }
 

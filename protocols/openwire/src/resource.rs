@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::subscription_name;
-use hind_model::advisory;
+use hind_model::advisory::{self, AdvisoryCommand};
 use hind_model::command::{Command, CreateQueue, ResourceCommand};
 use hind_model::event::Refusal;
 use hind_model::id::SessionId;
@@ -88,11 +88,19 @@ impl TemporaryDestinations {
     }
 
     /// Handles the reply to a creation. An existing queue is no error: after a failover, a reply may have auto-created it.
-    pub fn created(&mut self, destination: &Destination, refusal: &mut Option<Refusal>) {
+    pub fn created(
+        &mut self,
+        destination: &Destination,
+        refusal: &mut Option<Refusal>,
+        cx: &mut Context<'_>,
+    ) {
         if refusal.is_some() {
             self.own.remove(destination);
         }
-        refusal.take_if(|refusal| matches!(refusal, Refusal::QueueExists(_)));
+        let exists = refusal.take_if(|refusal| matches!(refusal, Refusal::QueueExists(_)));
+        if let Some(Refusal::QueueExists(queue)) = exists {
+            cx.submit(Command::Advisory(AdvisoryCommand::MarkTemporary(queue)));
+        }
     }
 
     /// Deletes them all. The engine does that only when the socket closes, and a pooled connection keeps its socket.

@@ -12,6 +12,7 @@ use hind_model::event::{QueueFacts, Refusal};
 use hind_model::id::SessionId;
 use hind_model::selector::no_local;
 
+use crate::advisory::Announcement;
 use crate::codec::{ConsumerInfo, Destination, Throwable};
 use crate::destination::{self, Address};
 use crate::options::Options;
@@ -30,6 +31,9 @@ pub(crate) struct Source {
     filter: String,
     /// The queue of a durable subscription that has changed, which must be deleted first.
     pub outdated: Option<Arc<str>>,
+    /// The consumer wants all messages of its queue.
+    pub is_exclusive: bool,
+    pub announcement: Option<Announcement>,
 }
 
 /// The sources of a `ConsumerInfo`. There are none for an advisory topic while advisories are off.
@@ -49,10 +53,17 @@ pub(crate) fn sources(
         if destination.name.starts_with(advisory::PREFIX) && !options.support_advisory {
             continue;
         }
-        let address = Address::for_consumer(&destination, options);
+        let virtual_queue = options.virtual_topics.queue(&destination);
+        let mapped = virtual_queue.as_ref().map_or(&destination, |it| &it.fqqn);
+        let address = Address::for_consumer(mapped, options);
         let is_qualified = split_fqqn(&address.name).1.is_some();
         let mut routing = Some(address.routing);
         let subscription = match (address.routing, &info.subscription_name) {
+            _ if virtual_queue.is_some() => {
+                routing = Some(RoutingType::Multicast);
+                let filtered = virtual_queue.is_some_and(|it| it.is_selector_aware);
+                Subscription::Qualified { filtered }
+            }
             (RoutingType::Anycast, _) if address.is_temporary => Subscription::Existing,
             // The queue of an FQQN may be a subscription, so its address decides the routing type.
             (RoutingType::Anycast, _) if is_qualified => {
@@ -72,6 +83,8 @@ pub(crate) fn sources(
             }
             _ => Subscription::Temporary,
         };
+        let is_own_queue = address.routing == RoutingType::Multicast && !is_qualified;
+        let retained = info.retroactive && is_own_queue && subscription == Subscription::Temporary;
         let open = ConsumerOpen {
             session,
             address: address.name,
@@ -83,12 +96,14 @@ pub(crate) fn sources(
             priority: info.priority,
             credit: Credit::messages(info.prefetch_size.max(0).into()),
             settling: Settling::ByDelivery,
-            retained: false,
+            retained,
             kept: None,
             ticket: UNREPORTED,
         };
         let filter = no_local::add(selector, info.no_local.then_some(client_id)).into_owned();
         sources.push(Source {
+            is_exclusive: info.exclusive,
+            announcement: Announcement::of(info, &destination, options),
             destination,
             open,
             filter,

@@ -11,7 +11,7 @@ use hind_model::id::*;
 
 use crate::scenarios::access::secured;
 use crate::scenarios::broker::*;
-use crate::scenarios::resources::temporary;
+use crate::scenarios::resources::{queue, temporary};
 
 const OWNER: u64 = 1;
 /// A user without any permission.
@@ -59,7 +59,10 @@ fn a_watch_of_all_begins_with_the_existing_destinations_in_portions() {
         },
         other => describe(other.clone()),
     });
-    assert_eq!(Vec::from_iter(portions), ["256 false", "44 true", "done 900"]);
+    assert_eq!(
+        Vec::from_iter(portions),
+        ["256 false", "44 true", "done 900"]
+    );
 }
 
 #[test]
@@ -95,4 +98,19 @@ fn a_creation_precedes_a_request_although_the_watcher_waits_for_the_disk() {
     assert_eq!(broker.told(WATCHER), [created]);
     broker.complete_disk();
     assert!(broker.told(WATCHER).contains(&"1 request #1".to_owned()));
+}
+
+#[test]
+fn only_an_auto_created_queue_can_be_marked_as_temporary_and_only_once() {
+    let mut broker = secured(&[]);
+    broker.send(OWNER, message("auto", "early reply"), Some(Anycast));
+    broker.create(OWNER, queue("explicit"));
+    broker.watch(WatchAll(None));
+    broker.told(WATCHER);
+    for name in ["explicit", "missing", "auto", "auto"] {
+        let mark = AdvisoryCommand::MarkTemporary(name.into());
+        broker.ask(OWNER, Command::Advisory(mark));
+    }
+    let created = r#"Temporary(Created(TemporaryQueue, "auto"))"#;
+    assert_eq!(broker.told(WATCHER), [created]);
 }

@@ -151,7 +151,10 @@ fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
         let add = SessionCommand::AddProducer(Box::new(producer));
         broker.ask(2, Command::Session(SESSION, add));
     }
-    broker.ask(2, Command::Session(SESSION, SessionCommand::RemoveProducer(3)));
+    broker.ask(
+        2,
+        Command::Session(SESSION, SessionCommand::RemoveProducer(3)),
+    );
     broker.send(2, message("orders", "m"), Some(Anycast));
     let of_openwire = r#"{"field":"protocol","operation":"EQUALS","value":"OPENWIRE"}"#;
     let producers = broker.list("listProducers", of_openwire);
@@ -166,5 +169,8 @@ fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
     let sessions = broker.list("listSessions", of_openwire);
     assert_eq!(sessions["data"][0]["producerCount"], 2);
     let connections = broker.list("listConnections", of_openwire);
-    assert_eq!(connections["data"][0]["implementation"], "OpenWireConnection");
+    assert_eq!(
+        connections["data"][0]["implementation"],
+        "OpenWireConnection"
+    );
 }
