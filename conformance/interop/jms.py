@@ -38,13 +38,13 @@ FULL = """<address-setting match="q.full-{policy}"><max-size-bytes>300000</max-s
 class Project:
     """The scenarios, compiled against one client."""
 
-    def __init__(self, label, scratch):
+    def __init__(self, label, scratch, clients=CLIENTS):
         self.label = label
-        profile, family, self.acceptor = CLIENTS[label]
+        profile, family, self.acceptor = clients[label]
         sources, self.output = scratch / label / "src", scratch / label / "target"
         for folder in ["main", family]:
             shutil.copytree(PROJECT / "src" / folder / "java", sources, dirs_exist_ok=True)
-        if profile == "jakarta":
+        if profile in {"jakarta", "openwire-6"}:
             for source in sources.rglob("*.java"):
                 source.write_text(source.read_text(encoding="utf-8").replace("javax.jms", "jakarta.jms"), encoding="utf-8")
         subprocess.run(

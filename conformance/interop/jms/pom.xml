@@ -1,5 +1,5 @@
 <!-- SPDX-License-Identifier: Apache-2.0 -->
-<!-- The scenarios of ../jms.py, compiled against one client at a time: `-P artemis`, `-P old`, `-P jakarta` or `-P hornetq`. -->
+<!-- The scenarios of ../jms.py, compiled against one client at a time: each profile is one client. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>hind</groupId>
@@ -61,6 +61,48 @@
           <groupId>org.hornetq</groupId>
           <artifactId>hornetq-jms-client</artifactId>
           <version>2.4.7.Final</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>openwire-5.15</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.activemq</groupId>
+          <artifactId>activemq-client</artifactId>
+          <version>5.15.16</version>
+          <exclusions>
+            <exclusion>
+              <groupId>org.apache.geronimo.specs</groupId>
+              <artifactId>geronimo-jms_1.1_spec</artifactId>
+            </exclusion>
+          </exclusions>
+        </dependency>
+        <!-- The shared scenarios are compiled against JMS 2.0, which this client does not bring. -->
+        <dependency>
+          <groupId>jakarta.jms</groupId>
+          <artifactId>jakarta.jms-api</artifactId>
+          <version>2.0.3</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>openwire-5.19</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.activemq</groupId>
+          <artifactId>activemq-client</artifactId>
+          <version>5.19.1</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
+      <id>openwire-6</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.activemq</groupId>
+          <artifactId>activemq-client</artifactId>
+          <version>6.3.1</version>
         </dependency>
       </dependencies>
     </profile>

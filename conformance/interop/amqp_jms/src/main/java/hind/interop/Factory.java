@@ -8,6 +8,7 @@ import org.apache.qpid.jms.JmsConnectionFactory;
 /** How Qpid's client reaches a broker, and what it calls things. */
 final class Factory {
     static final String DUPLICATE_ID = "_AMQ_DUPL_ID";
+    static final int INDIVIDUAL_ACKNOWLEDGE = 101;
     private static final String HOST = System.getProperty("hind.host", "127.0.0.1");
     private static final int PREFETCH = 1000;
 

@@ -13,8 +13,13 @@ final class Factory {
     static final String DUPLICATE_ID = "_AMQ_DUPL_ID";
     static final String INPUT_STREAM = "JMS_AMQ_InputStream";
     static final String SAVE_STREAM = "JMS_AMQ_SaveStream";
+    static final int INDIVIDUAL_ACKNOWLEDGE = 101;
 
     private Factory() {
+    }
+
+    /** This client runs the shared scenarios as they are. */
+    static void adapt(Map<String, Run.Scenario> scenarios) {
     }
 
     static ConnectionFactory of(int port, Map<String, Object> options) {

@@ -15,8 +15,6 @@ import javax.jms.TextMessage;
 
 /** How messages leave their queue, come back to it, and are looked at. */
 final class Acknowledging {
-    private static final int INDIVIDUAL = 101;
-
     private Acknowledging() {
     }
 
@@ -70,7 +68,7 @@ final class Acknowledging {
 
     static void oneByOne(Client client) throws JMSException {
         Connection connection = client.connect();
-        Session session = connection.createSession(false, INDIVIDUAL);
+        Session session = connection.createSession(false, Factory.INDIVIDUAL_ACKNOWLEDGE);
         Queue queue = client.queue(session);
         Client.sendNumbers(session, queue, 3);
         MessageConsumer consumer = session.createConsumer(queue);

@@ -15,7 +15,7 @@ public final class Run {
     /** A scenario that takes longer hangs. */
     private static final long SECONDS = 150;
 
-    private interface Scenario {
+    interface Scenario {
         void run(Client client) throws Exception;
     }
 
@@ -55,6 +55,7 @@ public final class Run {
         SCENARIOS.put("pair:outlive-relay", Pairs::outliveRelay);
         SCENARIOS.put("mqtt:answer", Mqtt::answer);
         SCENARIOS.put("amqp:answer", Amqp::answer);
+        Factory.adapt(SCENARIOS);
     }
 
     private Run() {

@@ -1,0 +1,76 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the JMS scenarios of `jms/`, and those of OpenWire, with ActiveMQ Classic's client of several releases.
+
+Needs `mvn` and `java`; Maven fetches the clients from its registry.
+"""
+
+import sys
+import tempfile
+from pathlib import Path
+
+from broker import Broker, address_setting, arguments, changes, limit_time
+from cutter import Cutter
+from jms import Project, asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
+
+# Label → profile of pom.xml, the folder of its factory, and the acceptor it dials.
+CLIENTS = {
+    "activemq-client-5.15.16": ("openwire-5.15", "openwire", "core"),
+    "activemq-client-5.19.1": ("openwire-5.19", "openwire", "core"),
+    "activemq-client-6.3.1": ("openwire-6", "openwire", "core"),
+}
+# The stories that take long run only with this client, unless they are named.
+NEWEST = "activemq-client-6.3.1"
+
+
+def forbid(xml):
+    """A change of broker.xml: no role has a permission on the address `forbidden`."""
+    setting = '<security-setting match="forbidden"><permission type="send" roles="none"/></security-setting>'
+    return xml.replace("<security-settings>", f"<security-settings>\n{setting}", 1)
+
+
+def configuration(names):
+    small = [(f"q.{name}", "BLOCK") for name in names if name.startswith("blocked-")] + [("q.exceptions", "FAIL")]
+    full = [address_setting(match, max_size_bytes=300_000, address_full_policy=policy) for match, policy in small]
+    return changes(resources(names), forbid, address_setting("q.cuts", max_delivery_attempts=-1), *full)
+
+
+def cut_repeatedly(project, broker):
+    """The sockets of `failover:` clients are cut three times a second."""
+    direct = broker.port(project.acceptor)
+    with Cutter(direct, 0.3) as cutter:
+        passed = project.run(broker, "cuts:relay", port=cutter.port, properties=[f"hind.direct.port={direct}"])
+        print(f"        {cutter.cuts} cuts")
+    return passed
+
+
+STORIES = {"xa": killed_between_phases, "mqtt": asked_over_mqtt, "amqp": asked_over_amqp, "cuts": cut_repeatedly}
+
+
+def main():
+    parser = arguments(__doc__.splitlines()[0])
+    parser.add_argument("--client", action="append", choices=CLIENTS, help="only this one; may be given again")
+    parser.add_argument("names", nargs="*", help=f"only these scenarios; also {', '.join(STORIES)}")
+    options = parser.parse_args()
+    limit_time(options.seconds)
+    failed = []
+    with tempfile.TemporaryDirectory(prefix="hind-openwire.") as scratch:
+        for label in options.client or CLIENTS:
+            project = Project(label, Path(scratch), CLIENTS)
+            plain = [name for name in options.names if name not in STORIES]
+            by_default = STORIES if label == NEWEST else ["xa"]
+            stories = [name for name in STORIES if name in (options.names or by_default)]
+            with Broker(options.hind, configure=configuration(project.names()), anonymous=False) as broker:
+                passed = project.run(broker, *plain) if plain or not options.names else True
+                for story in stories:
+                    passed &= STORIES[story](project, broker)
+                broker.assert_alive()
+                if not passed:
+                    failed.append(label)
+                    broker.print_log()
+    print(f"FAILED with {', '.join(failed)}" if failed else "every scenario passed with every client")
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
