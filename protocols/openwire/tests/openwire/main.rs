@@ -3,3 +3,9 @@
 //! scripted engine.
 
 mod codec;
+mod connecting;
+mod consuming;
+mod driver;
+mod fuzz;
+mod producing;
+mod transactions;
