@@ -3,6 +3,9 @@
 
 use std::net::SocketAddr;
 
+/// The [`ConnectionFacts::protocol`] of an OpenWire connection.
+pub(crate) const OPENWIRE: &str = "OPENWIRE";
+
 /// The protocol and socket addresses of a connection.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ConnectionFacts {

@@ -15,6 +15,7 @@ use crate::management::view::clients::{
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, List, PRODUCERS, SESSIONS, SessionRow,
 };
+use crate::session::facts::OPENWIRE;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation(
@@ -184,14 +185,15 @@ impl Call<'_, '_> {
         Ok((!clients.is_empty()).into())
     }
 
-    /// `closeSessionWithID(connection, session)`. Closing a connection's only session closes the connection.
+    /// `closeSessionWithID(connection, session)`. Closing a connection's only session closes the connection. So does
+    /// closing any session of OpenWire, which has no other way to notify the client.
     fn close_session(&mut self, with: Arguments<'_>) -> Outcome {
         let (on, name) = (with.text(0), with.text(1).unwrap_or_default());
         let Some(session) = self.sessions_on(on).find(|it| it.name() == name) else {
             return Ok(false.into());
         };
         let client = session.connection.id;
-        if session.connection.sessions == 1 {
+        if session.connection.sessions == 1 || session.connection.facts.protocol == OPENWIRE {
             return self.close_connections(|it| it.id == client);
         }
         let consumers = self.router.cx.consumers_of(client, session.id);

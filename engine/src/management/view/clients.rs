@@ -14,7 +14,7 @@ use super::Shown::{Plain, Text};
 use super::{Column, List, Shown};
 use crate::context::Context;
 use crate::management::operation::Look;
-use crate::session::facts::ConnectionFacts;
+use crate::session::facts::{ConnectionFacts, OPENWIRE};
 
 /// A connection, as lists show it.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ impl ConnectionRow {
         match self.facts.protocol {
             "AMQP" => "ActiveMQProtonRemotingConnection",
             "MQTT" => "MQTTConnection",
-            "OPENWIRE" => "OpenWireConnection",
+            OPENWIRE => "OpenWireConnection",
             "STOMP" => "StompConnection",
             _ => "RemotingConnectionImpl",
         }
@@ -250,7 +250,7 @@ pub(in crate::management) fn connection_rows(cx: &Context) -> impl Iterator<Item
             client_id: client_ids.next(),
             sessions: client.sessions.len(),
             sends_to: (client.last_address.as_ref())
-                .filter(|_| client.facts.protocol != "OPENWIRE")
+                .filter(|_| client.facts.protocol != OPENWIRE)
                 .map(|(name, _)| name.clone()),
         }
     })

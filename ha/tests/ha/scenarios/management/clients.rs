@@ -6,7 +6,7 @@ use hind_ha::Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Command, Producer, SessionCommand};
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, SessionId};
 use hind_model::security::permissions::{Permission, Permissions};
 use serde_json::Value;
 
@@ -133,8 +133,7 @@ fn management_needs_the_permission_to_manage() {
     );
 }
 
-#[test]
-fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
+fn with_openwire_client() -> Broker {
     let mut broker = Broker::managed(Settings::default());
     broker.connect(2, "bob");
     let facts = ConnectionFacts {
@@ -142,6 +141,25 @@ fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
         ..ConnectionFacts::default()
     };
     broker.input(Input::Introduced(ConnectionId(2), facts.into()));
+    broker
+}
+
+#[test]
+fn closing_one_of_several_openwire_sessions_closes_the_connection() {
+    let mut broker = with_openwire_client();
+    let open = SessionCommand::Open {
+        identity: Default::default(),
+        client_id: None,
+    };
+    broker.ask(2, Command::Session(SessionId(2), open));
+    let close = Operation("closeSessionWithID", r#"["2","2-2"]"#);
+    broker.send(1, super::request("broker", &close), None);
+    assert_eq!(broker.told(2), ["Stopping"]);
+}
+
+#[test]
+fn the_producers_of_an_openwire_connection_are_those_that_it_has_declared() {
+    let mut broker = with_openwire_client();
     for (id, address) in [(1, Some("orders")), (2, None), (3, Some("closed"))] {
         let producer = Producer {
             id,
