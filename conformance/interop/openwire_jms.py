@@ -9,6 +9,10 @@ import sys
 import tempfile
 from pathlib import Path
 
+from proton import Message, byte, symbol
+
+from amqp_proton.client import Capability, Shape, dynamic
+from amqp_proton.client import Client as Amqp
 from broker import Broker, address_setting, arguments, changes, limit_time
 from cutter import Cutter
 from jms import Project, asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
@@ -44,7 +48,37 @@ def cut_repeatedly(project, broker):
     return passed
 
 
-STORIES = {"xa": killed_between_phases, "mqtt": asked_over_mqtt, "amqp": asked_over_amqp, "cuts": cut_repeatedly}
+def answered_at_dynamic_node(project, broker):
+    """An OpenWire client replies to the temporary queue of an AMQP client, which names it as Qpid JMS does."""
+    with Amqp(broker) as asking:
+        answers = asking.receiver(None, Shape(dynamic))
+        question = Message(body="which?", reply_to=answers.address, annotations={symbol("x-opt-jms-reply-to"): byte(2)})
+        asking.send("q.dynamic", question, options=[Capability("queue")])
+        if not project.run(broker, "dynamic:answer"):
+            return False
+        assert [answers.accept().message.body for _ in range(2)] == ["named", "anonymous"]
+    return True
+
+
+def classic_features(xml):
+    """A change of broker.xml: advisories, virtual topics, and a retroactive address."""
+    rules = "Consumer.*.%3E%3B2,Aware.*.%3E%3B2%3BselectorAware=true"
+    xml = xml.replace("supportAdvisory=false", f"supportAdvisory=true;virtualTopicConsumerWildcards={rules}", 1)
+    return address_setting("retroactive", retroactive_message_count=2)(xml)
+
+
+def with_classic_features(project, broker):
+    """These scenarios need another acceptor, and so a broker of their own."""
+    names = [f"classic:{name}" for name in ["connections", "destinations", "consumers", "virtual-topics", "retroactive"]]
+    with Broker(broker.program, configure=classic_features, anonymous=False) as configured:
+        passed = project.run(configured, *names)
+        if not passed:
+            configured.print_log()
+    return passed
+
+
+STORIES = {"xa": killed_between_phases, "mqtt": asked_over_mqtt, "amqp": asked_over_amqp, "cuts": cut_repeatedly,
+           "dynamic": answered_at_dynamic_node, "classic": with_classic_features}
 
 
 def main():

@@ -2,10 +2,12 @@
 //! Tests of the codec, against recorded traffic and malformed input, and of the connection, between a scripted client and a
 //! scripted engine.
 
+mod advisories;
 mod codec;
 mod connecting;
 mod consuming;
 mod driver;
 mod fuzz;
 mod producing;
+mod temporary;
 mod transactions;

@@ -48,6 +48,16 @@ final class Factory {
         scenarios.put("keep-alive", Connections::keepAlive);
         scenarios.put("reuse", Connections::reuse);
         scenarios.put("exceptions", Connections::exceptions);
+        scenarios.put("temporary-replies", TemporaryReplies::throughAnyProducer);
+        scenarios.put("temporary-deleted", TemporaryReplies::deleted);
+        scenarios.put("exclusive", ConsumerOptions::exclusive);
+        scenarios.put("managed", Managed::listedAndClosed);
+        scenarios.put("dynamic:answer", TemporaryReplies::answer);
+        scenarios.put("classic:connections", Advisories::connections);
+        scenarios.put("classic:destinations", Advisories::destinations);
+        scenarios.put("classic:consumers", Advisories::consumers);
+        scenarios.put("classic:virtual-topics", VirtualTopics::queues);
+        scenarios.put("classic:retroactive", ConsumerOptions::retroactive);
         scenarios.put("cuts:relay", FailingOver::relay);
     }
 
