@@ -57,18 +57,16 @@ impl Acceptor {
 
     /// The topology from which a passive broker's redirect is made.
     ///
-    /// An OpenWire client prefers announced addresses to those of its URL, and so loses the options that it has for them. Unless
-    /// the acceptor announces them anyway, only a client that does not find the active broker by itself is given them.
+    /// An OpenWire client prefers announced addresses to those of its URL, and so loses the options that it has for them.
+    /// Therefore only a client that does not find the active broker by itself is given them.
     pub(super) fn shown_topology(
         &self,
         protocol: Protocol,
         host: IpAddr,
         topology: Arc<Topology>,
     ) -> Arc<Topology> {
-        let announces = self.options.params.get("updateClusterClients");
         let now = self.context.clock.monotonic();
         if protocol != Protocol::OpenWire
-            || announces.is_some_and(|value| value.eq_ignore_ascii_case("true"))
             || topology.active.is_some() && self.relays.keeps_coming_back(host, now)
         {
             return topology;

@@ -174,7 +174,10 @@ impl Connection {
         let (state, mut cx) = self.split(now, out);
         match (state, command) {
             (State::AwaitingWireFormat, Command::WireFormatInfo(info)) => {
-                return self.negotiate(now, &info, out);
+                return match self.failover.is_passive() {
+                    true => self.send_on(now, &info, out),
+                    false => self.negotiate(now, &info, out),
+                };
             }
             (State::AwaitingWireFormat, command) | (_, command @ Command::WireFormatInfo(_)) => {
                 let detail = format!(
@@ -195,7 +198,7 @@ impl Connection {
             ) => cx.respond(command.header()),
             (_, command) if ends_client(&command) => self.end_client(now, command, out),
             (State::AwaitingConnectionInfo, Command::ConnectionInfo(info)) => {
-                self.connect(now, info, out);
+                self.connect(info, out);
             }
             (State::Connected(_), Command::Message(message)) if Upload::is_needed(&message) => {
                 self.upload_whole(now, message, out);
@@ -227,26 +230,28 @@ impl Connection {
     }
 
     /// Handles a `ConnectionInfo`.
-    fn connect(&mut self, now: Now, info: ConnectionInfo, out: &mut Outbound) {
-        if let Some(reason) = self.failover.inactive_reason() {
-            return self.send_on(now, &info, reason, out);
-        }
+    fn connect(&mut self, info: ConnectionInfo, out: &mut Outbound) {
         out.login = Some(handshake::login(&info));
         self.state = State::AwaitingLogin(Box::new(info));
     }
 
-    /// Turns a client away from a passive broker. A `failover:` client gets no response: it tries its next address after the
-    /// close, but would pass an exception on to its application. Before version 6, any client may be one.
-    fn send_on(&mut self, now: Now, info: &ConnectionInfo, reason: String, out: &mut Outbound) {
-        if info.fault_tolerant || self.encoder.format().version < 6 {
-            if let Some(control) = self.failover.announcement(&self.options) {
-                self.split(now, out).1.send(&control);
-            }
-            self.close(Close::Refused(reason), out);
-        } else {
-            let (state, mut cx) = self.split(now, out);
-            *state = refuse(info.header, throwable(IO, &reason), &mut cx);
+    /// Closes a new connection to a passive broker, after naming the active one if it is known.
+    ///
+    /// Otherwise the wire format is not even negotiated, so that a `failover:` client counts the attempt as failed. It can miss
+    /// a close that comes while it restores its state, and would then wait for ever. An announcement prevents that, because
+    /// the client reads nothing after it until its state is restored.
+    fn send_on(
+        &mut self,
+        now: Now,
+        info: &WireFormatInfo,
+        out: &mut Outbound,
+    ) -> Result<(), PeerViolation> {
+        if let Some(control) = self.failover.announcement(&self.options) {
+            self.negotiate(now, info, out)?;
+            self.split(now, out).1.send(&control);
         }
+        self.close(Close::Refused("this broker is not active".to_owned()), out);
+        Ok(())
     }
 
     /// Tells a connected client of a change in the addresses of the pair.

@@ -25,19 +25,10 @@ impl Failover {
         self.topology = Some(topology);
     }
 
-    /// Why this broker serves no client, if it is not the active one.
-    pub(crate) fn inactive_reason(&self) -> Option<String> {
-        let topology = self
-            .topology
+    pub(crate) fn is_passive(&self) -> bool {
+        self.topology
             .as_ref()
-            .filter(|topology| !topology.is_here)?;
-        Some(match topology.redirect_target() {
-            Some(active) => format!("This broker is not active; the active broker is {active}"),
-            None => {
-                "This broker is not active; use a failover: URL that names both brokers of the pair"
-                    .to_owned()
-            }
-        })
+            .is_some_and(|topology| !topology.is_here)
     }
 
     /// The announcement for a connected client, which is sent only with `updateClusterClients`.
