@@ -12,8 +12,8 @@
 
 Two brokers, made by `create --replicated` and `create --replicated --backup`, and their clients each have a network
 namespace (ha/network.py), so it has to run as root on Linux with `ip`; full disks need `mkfs.ext4`, failing ones `strace`.
-Clients are stomp.py, paho-mqtt, python-qpid-proton, and the JMS clients of Artemis 2.44 (`core`), Artemis 2.57 (`core57`) and Qpid
-(`amqp-jms`), which need `java`, and `mvn` the first time.
+Clients are stomp.py, paho-mqtt, python-qpid-proton, and the JMS clients of Artemis 2.44 (`core`), Artemis 2.57 (`core57`), Qpid
+(`amqp-jms`) and, if it is named, ActiveMQ Classic (`openwire`), which need `java`, and `mvn` the first time.
 
 Prints a Markdown table. The exit status is 1 if anything that was acknowledged did not reach a client that knows both
 brokers, a broker answered that should not have (`no_late_answer`), a client program ended before it was told to, or a

@@ -37,8 +37,11 @@ CORE_2_57 = CORE._replace(profile="jakarta")
 # Half a minute without a broker is not to cost another half, and one that is cut off is to be missed within seconds.
 AMQP = Provider(AMQP_JMS, "javax", AMQP_JMS / "src" / "ha", "amqp://{}:5672?amqp.idleTimeout=8000&transport.connectTimeout=3000",
                 "failover:({})?failover.maxReconnectDelay=1000")
+OPENWIRE = Provider(JMS, "openwire-5.19", JMS / "src" / "ha-openwire", "tcp://{}:61616",
+                    "failover:({})?maxReconnectDelay=1000&nested.connectionTimeout=3000&nested.wireFormat.maxInactivityDuration=8000")
+JMS_PROVIDERS = {"core": CORE, "core57": CORE_2_57, "amqp-jms": AMQP, "openwire": OPENWIRE}
 # By how many of the brokers their URL names, too; the one that they find tells them of the other.
-JMS_PROTOCOLS = {f"{name}{known}": (provider, brokers) for name, provider in [("core", CORE), ("core57", CORE_2_57), ("amqp-jms", AMQP)]
+JMS_PROTOCOLS = {f"{name}{known}": (provider, brokers) for name, provider in JMS_PROVIDERS.items()
                  for known, brokers in [("", slice(None)), ("-a", slice(0, 1)), ("-b", slice(1, 2))]}
 USUAL = [*PYTHON_PROTOCOLS, "core", "core57", "amqp-jms"]
 FILL = "fill"

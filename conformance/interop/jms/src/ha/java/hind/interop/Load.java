@@ -17,7 +17,7 @@ import javax.jms.Session;
 import javax.jms.TextMessage;
 
 /**
- * What `ha/load.py` is for clients in Python, for JMS over Core or AMQP: `Load URL RECORDS RATE NAME` produces to `NAME.flow` and `NAME.hold`,
+ * What `ha/load.py` is for clients in Python, for JMS over Core, AMQP or OpenWire: `Load URL RECORDS RATE NAME` produces to `NAME.flow` and `NAME.hold`,
  * consumes `NAME.flow`, and on a line of standard input consumes the rest and ends.
  *
  * It is written as applications are: connections and sessions are made once. A session that is closed for good ends the
