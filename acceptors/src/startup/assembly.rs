@@ -457,6 +457,7 @@ fn openwire(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadPara
         .broker_name
         .get_or_insert_with(|| settings.name.as_str().into());
     options.management_address = settings.management.requests.as_str().into();
+    options.wildcards = settings.wildcards;
     let options = Arc::new(options);
     // Completed once the node id is known: a backup gets it from its peer.
     let complete = OnceLock::new();
