@@ -8,7 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::json::Json;
-use hind_model::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
+use hind_model::message::properties::{
+    NATIVE_MESSAGE_ID, OPENWIRE_MESSAGE_ID, TEXT_IS_NULL, Value,
+};
 use hind_model::message::{Body, Kind, Message, PropertiesBuilder};
 use hind_model::value::core::Utf16;
 
@@ -151,6 +153,7 @@ impl Reply {
                 // Without either, Artemis writes "null".
                 None => {
                     let native = request.properties.text(NATIVE_MESSAGE_ID);
+                    let native = native.or_else(|| request.properties.text(OPENWIRE_MESSAGE_ID));
                     let id = request.user_id.as_deref().unwrap_or("null");
                     let id = native.unwrap_or_else(|| id.strip_prefix("ID:").unwrap_or(id));
                     properties.push(CORRELATION_ID, Value::Text(id))

@@ -72,6 +72,8 @@ pub const FOUND_OUT: [(&str, &str); 6] = [
 ];
 /// The AMQP `message-id` in its JMS text form. A reply repeats it as its correlation id.
 pub const NATIVE_MESSAGE_ID: &str = "NATIVE_MESSAGE_ID";
+/// The `JMSMessageID` of a message from OpenWire. A reply repeats it as its correlation id.
+pub const OPENWIRE_MESSAGE_ID: &str = "__HDR_MESSAGE_ID";
 /// The reply address of JMS and STOMP.
 pub const REPLY_TO: &str = "JMSReplyTo";
 /// `content-type` of AMQP, as clients of JMS and STOMP know it from Artemis.

@@ -36,7 +36,7 @@ use crate::destination::{self, Address};
 pub(crate) mod header {
     /// All of them begin with this. A producer cannot set them, and OpenWire consumers do not see them.
     pub const PREFIX: &str = "__HDR_";
-    pub const MESSAGE_ID: &str = "__HDR_MESSAGE_ID";
+    pub const MESSAGE_ID: &str = hind_model::message::properties::OPENWIRE_MESSAGE_ID;
     /// Present only if the message id names another producer.
     pub const PRODUCER_ID: &str = "__HDR_PRODUCER_ID";
     pub const BROKER_IN_TIME: &str = "__HDR_BROKER_IN_TIME";
