@@ -147,7 +147,7 @@ impl Connection {
         input: &mut BytesMut,
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
-        while !protocol::Connection::paused(self) {
+        while !protocol::Connection::paused(self) && !self.has_filled_buffer(out) {
             match self.decoder.decode(input, self.limits()) {
                 Ok(None) => break,
                 Ok(Some(Decoded::Command(command))) => self.command(now, command, out)?,

@@ -139,6 +139,12 @@ impl Connection {
         }
     }
 
+    /// Whether the output of the call within [`buffering_output`](Self::buffering_output) has reached the limit.
+    pub(super) fn has_filled_buffer(&self, out: &Outbound) -> bool {
+        let outgoing = self.outgoing.as_ref();
+        outgoing.is_some_and(|it| it.download.has_begun() && out.bytes.len() >= BUFFERED_MAX)
+    }
+
     /// Runs `act`, and buffers its output if a frame is partly written.
     pub(super) fn buffering_output<R>(
         &mut self,

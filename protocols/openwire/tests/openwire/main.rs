@@ -8,6 +8,7 @@ mod connecting;
 mod consuming;
 mod driver;
 mod fuzz;
+mod large;
 mod producing;
 mod temporary;
 mod transactions;
