@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from broker import Broker, arguments, limit_time
-from differential import management, messages, recording
+from differential import management, messages, openwire, recording
 from differential.part import Answer, Observed, Part, Run, matches
 
-PARTS = [messages.PART, management.PART]
+PARTS = [messages.PART, management.PART, openwire.PART]
 PAGE = Path(__file__).parents[2] / "docs" / "differences.md"
 ARTEMIS_FLAGS = ["--no-autotune", "--no-web", "--nio", "--no-fsync", "--java-memory", "1G"]
 
@@ -56,7 +56,7 @@ def compare(part: Part, recorded: Mapping[str, Answer], answers: Mapping[str, An
 
 def main() -> int:
     parser = arguments(__doc__)
-    parser.add_argument("--artemis", required=True, type=Path, help="bin/artemis of Artemis 2.44, for its Core client's jars")
+    parser.add_argument("--artemis", required=True, type=Path, help="bin/artemis of Artemis 2.44, for its clients' jars")
     parser.add_argument("--record", action="store_true", help="run that Artemis, and record its answers")
     parser.add_argument("--show", action="store_true", help="print the recorded answers")
     parser.add_argument("--part", action="append", choices=[part.name for part in PARTS], help="only this part; may be given again")

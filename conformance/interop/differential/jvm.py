@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A JVM in this process, for Artemis's Core client."""
+"""A JVM in this process, for Artemis's Core client and ActiveMQ Classic's."""
 
 from functools import cache
 from pathlib import Path

@@ -58,7 +58,7 @@ class Run:
     """What the cells of a part are run with."""
 
     broker: Broker
-    # The folder with the jars of Artemis's Core client.
+    # The folder with the jars of the Java clients.
     jars: Path
     # Whether a cell of this name is to be run.
     wants: Callable[[str], bool]

@@ -9,24 +9,24 @@ from contextlib import ExitStack, closing
 from typing import Any
 
 from broker import acceptor_parameters, core_settings
-from differential.messages import amqp, core, mqtt, stomp
+from differential.messages import amqp, core, mqtt, openwire, stomp
 from differential.messages.cell import HOUR_MS, WAIT_SECONDS, Cell, Client, stable
 from differential.messages.intended_bodies import BODY_DIFFERENCES
 from differential.messages.intended_headers import HEADER_DIFFERENCES
 from differential.part import Answer, Part, Run
 
 ROUTES = ("plain", "paged", "diverted", "scheduled", "dead-lettered", "expired", "moved", "expiry-capped")
-BODIES = {"core": core.BODIES, "amqp": amqp.BODIES, "stomp": stomp.BODIES, "mqtt": mqtt.BODIES}
+BODIES = {"core": core.BODIES, "amqp": amqp.BODIES, "stomp": stomp.BODIES, "mqtt": mqtt.BODIES, "openwire": openwire.BODIES}
 # These have no payload, or are there for their headers.
 ONLY_SMALL = ("null-text", "none", "null", "number", "bare", "jms-text")
 # Each broker numbers its messages in its own way.
-BROKER_IDS = re.compile(r"header message-id|header ack|ORIG.MESSAGE.ID")
+BROKER_IDS = re.compile(r"header message-id|header ack|ORIG.MESSAGE.ID|__HDR_COMMAND_ID")
 
 
 def all_cells() -> list[Cell]:
     cells: list[Cell] = []
     for sender, receiver, route in itertools.product(BODIES, BODIES, ROUTES):
-        sizes = ["small", "large", *(["compressed", "compressed-large"] if sender == "core" else [])]
+        sizes = ["small", "large", *(["compressed", "compressed-large"] if sender in ("core", "openwire") else [])]
         for size, body in itertools.product(sizes, BODIES[sender]):
             cell = Cell(len(cells), route, sender, receiver, size, body)
             if exists(cell):
@@ -38,6 +38,14 @@ def exists(cell: Cell) -> bool:
     """MQTT cannot schedule, and a message without headers neither expires nor is scheduled."""
     if cell.size != "small" and cell.body in ONLY_SMALL:
         return False
+    if (cell.sender, cell.body) == ("openwire", "stream") and cell.size.startswith("compressed"):
+        # Artemis misreads a byte array in a compressed stream, and refuses the message.
+        return False
+    if "openwire" in (cell.sender, cell.receiver) and cell.route != "plain":
+        # The other protocols' cells show that routes keep every body. These show the headers.
+        is_wanted = cell.size == "small" or (cell.size == "large" and cell.sender == cell.receiver)
+        if not is_wanted or cell.body not in ("text", "string"):
+            return False
     if cell.route == "expiry-capped":
         return cell.body in ("text", "string", "bare")
     if cell.body == "bare":
@@ -89,7 +97,7 @@ def cells(run: Run) -> Iterator[tuple[str, Answer]]:
 
 
 def connect(run: Run, protocol: str) -> Client:
-    clients: dict[str, Any] = {"core": core.Core, "amqp": amqp.Amqp, "stomp": stomp.Stomp, "mqtt": mqtt.Mqtt}
+    clients: dict[str, Any] = {"core": core.Core, "amqp": amqp.Amqp, "stomp": stomp.Stomp, "mqtt": mqtt.Mqtt, "openwire": openwire.OpenWire}
     client: Client = clients[protocol](run)
     return client
 

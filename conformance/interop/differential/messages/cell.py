@@ -15,6 +15,8 @@ from differential.part import Answer
 HOUR_MS = 3_600_000
 # How long the receivers of a batch wait. Only a message that never arrives costs this time.
 WAIT_SECONDS = 20
+# The ids of the OpenWire clients begin with this word.
+OPENWIRE_ID = "classic"
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
@@ -91,7 +93,7 @@ class Client(Protocol):
     """The sender and the receivers of one protocol."""
 
     def send(self, cell: Cell) -> str | None:
-        """Sends the message with every header that the protocol has, and returns the UUID in its id if it has one."""
+        """Sends the message with every header that the protocol has, and returns its id, without `ID:`, if it has one."""
 
     def subscribe(self, cell: Cell) -> Subscription: ...
 
@@ -133,7 +135,10 @@ def stable(value: Any, sent_id: str | None) -> Any:
         left = int(found[0]) / HOUR_MS
         return f"<{round(left)} h in ms>" if 0.6 < left <= 2 else found[0]
 
-    value = UUID.sub(lambda found: "<sent id>" if found[0] == sent_id else "<UUID>", value)
+    value = UUID.sub("<UUID>", value.replace(sent_id, "<sent id>") if sent_id else value)
+    # STOMP escapes a colon as `\c`.
+    value = re.sub(rf"{OPENWIRE_ID}([-:\d]|\\c)+", "<OpenWire id>", value)
+    value = re.sub(r"ID:[^:]+:-1:-1:\d+:\d+", "<id of the broker>", value)
     value = re.sub(r"\[B@[0-9a-f]+", "<address of a Java array>", value)
     value = re.sub(r"\b(in|out)([./])\d+", r"\1\2N", value)
     return re.sub(r"\b(\d{7}|\d{13})\b", number, value)

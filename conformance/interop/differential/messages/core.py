@@ -41,7 +41,7 @@ class Core:
         session.close()
 
     def subscribe(self, cell: Cell) -> "Consumer":
-        return Consumer(self.run, cell)
+        return Consumer(jms_connection(self.run), cell)
 
     def close(self) -> None:
         for connection in self.connections:
@@ -49,8 +49,8 @@ class Core:
 
 
 class Consumer:
-    def __init__(self, run: Run, cell: Cell) -> None:
-        self.cell, self.connection = cell, jms_connection(run)
+    def __init__(self, connection: Any, cell: Cell) -> None:
+        self.cell, self.connection = cell, connection
         session = self.connection.createSession()
         self.consumer = session.createConsumer(destination(session, cell, cell.target))
 
@@ -59,8 +59,9 @@ class Consumer:
             message = self.consumer.receive(seconds * 1000)
         except JException as error:
             return {"failure": f"receive throws {type(error).__name__}"}
-        if message is None:
-            return {"failure": "no message"}
+        return {"failure": "no message"} if message is None else self.describe(message)
+
+    def describe(self, message: Any) -> Answer:
         answer = {f"JMS{name}": str(getattr(message, f"getJMS{name}")()) for name in HEADERS}
         answer |= {f"property {name}": typed(self.cell, message.getObjectProperty(name)) for name in message.getPropertyNames()}
         answer["kind"] = message.getClass().getSimpleName().removeprefix("ActiveMQ")

@@ -41,7 +41,8 @@ def core_body(cell: Cell) -> bytes:
             return seven + b"\x0a\x01" + units.to_bytes(4) + (len(modified).to_bytes(2) + modified if is_short else simple_string(cell.text))
         case "object":
             length = b"\x74" + len(modified).to_bytes(2) if is_short else b"\x7c" + len(modified).to_bytes(8)
-            return block(b"\xac\xed\0\x05" + length + modified)
+            # ActiveMQ Classic's client resets its object stream.
+            return block(b"\xac\xed\0\x05" + length + modified + (b"\x79" if cell.sender == "openwire" else b""))
     return cell.binary
 
 
@@ -59,7 +60,7 @@ def body_fields(cell: Cell) -> Answer:
         case "amqp":
             return {"kind": "amqp-value", "body": "[int32 7, binary <bytes>]", "annotation x-opt-jms-msg-type": "byte 4",
                     "property _AMQ_LARGE_SIZE": f"long {size}" if size else ABSENT}
-        case "core":
+        case "core" | "openwire":
             return {"kind": "StreamMessage", "body": "Integer 7, binary <bytes>, MessageEOFException",
                     "property JMS_AMQP_ORIGINAL_ENCODING": "Short 8"}
         case "stomp":
@@ -74,7 +75,7 @@ def delivered(observed: Observed) -> Any:
     fields = body_fields(cell)
     if observed.field in fields:
         return fields[observed.field]
-    in_text = replace(observed, cell=replace(cell, size="small", body="text" if cell.sender == "core" else "string").name)
+    in_text = replace(observed, cell=replace(cell, size="small", body="string" if cell.sender == "amqp" else "text").name)
     return observed.hind if any(it.explains(in_text) for it in HEADER_DIFFERENCES) else in_text.artemis
 
 
@@ -89,19 +90,24 @@ CORE_LAYOUT = "A STOMP consumer receives a map, stream or object in Core's encod
 ALL_SECTIONS = "All `data` sections of an AMQP message"
 SCALAR = "An `amqp-value` that is a single number"
 LARGE_SIZE = "`_AMQ_LARGE_SIZE` is added only for a Core consumer"
+SUPPLEMENTARY = "Characters above U+FFFF in a map or a property"
 
 BODY_DIFFERENCES = [
-    Difference(LISTS, "*/core>amqp/*/stream|*/amqp>core/*/list|*/amqp>stomp/*/list|*/amqp>mqtt/*/list", "*", delivered),
-    Difference(NULL, "*/core>mqtt/*/null-text|*/amqp>mqtt/*/null", "*", delivered),
+    Difference(LISTS, "*>amqp/*/stream|*/amqp>core/*/list|*/amqp>stomp/*/list|*/amqp>mqtt/*/list|*/amqp>openwire/*/list", "*", delivered),
+    Difference(NULL, "*>mqtt/*/null-text|*/amqp>mqtt/*/null", "*", delivered),
     Difference(INFLATED, "|".join(f"*/core>stomp/compressed*/{body}" for body in ("text", "map", "stream", "object")), "*", delivered),
     Difference(INFLATED, "*/core>amqp/compressed*/bytes|*/core>stomp/compressed*/bytes", "body", "binary <bytes>"),
     Difference(INFLATED, "*/core>amqp/compressed*|*/core>stomp/compressed*", "* _AMQ_LARGE_COMPRESSED", ABSENT),
     Difference(CORE_LAYOUT, "*>stomp/*/map|*>stomp/*/stream|*>stomp/*/sequence|*>stomp/*/object", "body", lambda it: as_bytes(cell_of(it))),
     Difference(CORE_LAYOUT, "*>stomp/*/object", "kind", "with content-length"),
     Difference(ALL_SECTIONS, "*/data-in-parts", "body", "binary <bytes>"),
-    Difference(SCALAR, "*/amqp>core/*/number", "kind", "TextMessage"),
-    Difference(SCALAR, "*/amqp>core/*/number", "body", "string 7"),
+    Difference(SCALAR, "*/amqp>core/*/number|*/amqp>openwire/*/number", "kind", "TextMessage"),
+    Difference(SCALAR, "*/amqp>core/*/number|*/amqp>openwire/*/number", "body", "string 7"),
     Difference(SCALAR, "*/amqp>stomp/*/number|*/amqp>mqtt/*/number", "body", f"binary {b'7'.hex()}"),
-    Difference(LARGE_SIZE, "*/amqp>core/large/*|*/mqtt>core/large/*", "property _AMQ_LARGE_SIZE", core_size),
+    Difference(LARGE_SIZE, "*/amqp>core/large/*|*/mqtt>core/large/*|*/openwire>core/*", "property _AMQ_LARGE_SIZE", core_size),
     Difference(LARGE_SIZE, "*/stomp>amqp/large/*|*/stomp>stomp/large/*", "* _AMQ_LARGE_SIZE", ABSENT),
+    Difference("content that compression does not shrink", "*/openwire>openwire/compressed-large/bytes", "compressed", False),
+    Difference(SUPPLEMENTARY, "*>openwire/*/map|*/openwire>core/*/map", "body", "int: Integer 7, text: string <text>"),
+    Difference(SUPPLEMENTARY, "*/openwire>amqp/*/map", "body", "{int: int32 7, text: string <text>}"),
+    Difference(SUPPLEMENTARY, "*/openwire>mqtt/*/map", "body", lambda it: as_bytes(cell_of(it))),
 ]

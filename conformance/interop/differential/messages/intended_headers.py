@@ -10,6 +10,7 @@ COPIES = ("diverted", "dead-lettered", "expired", "moved")
 # The properties that the senders set, as text.
 AS_TEXT = {"string": "grün", "boolean": "true", "byte": "-7", "short": "-7", "int": "-7", "long": "-7", "float": "1.5", "double": "1.5",
            "uint": "7", "binary": "0102", "JMSType": "invoice", "JMS_AMQP_MA_x-opt-colour": "red", "JMS_AMQP_ReplyToGroupID": "reply-group"}
+OPENWIRE_AS_TEXT = {"__HDR_MESSAGE_ID": "ID:<sent id>", "__HDR_BROKER_IN_TIME": "<now + 0 h>", "__HDR_COMPRESSED": "true"}
 
 
 def copies(protocols: str) -> str:
@@ -32,6 +33,11 @@ def same_property(observed: Observed) -> Any:
     return observed.answer.get(observed.field.replace("annotation x-opt-", "property _AMQ_").replace("-", "_"))
 
 
+def in_user_property(observed: Observed) -> Any:
+    name = observed.field.removeprefix("user property ")
+    return (AS_TEXT | OPENWIRE_AS_TEXT).get(name)
+
+
 def routing_type(observed: Observed) -> str:
     return "MULTICAST" if "mqtt" in observed.cell else "ANYCAST"
 
@@ -41,20 +47,23 @@ TO_MQTT = "Headers and properties of other protocols reach MQTT 5 subscribers"
 CONTENT_TYPE = "The content type reaches every protocol"
 STOMP_HEADERS = "The protocol headers of `SEND`"
 ENCODING = "Properties that only record how an AMQP message was encoded"
+OPENWIRE_ID = "A message keeps its sender's id between OpenWire and AMQP"
+OPENWIRE_FIELDS = "OpenWire's own fields become `__HDR_*` properties only if"
 
 HEADER_DIFFERENCES = [
-    Difference(FROM_MQTT, "*/mqtt>core/*", "JMSCorrelationID", "order-7"),
+    Difference(FROM_MQTT, "*/mqtt>core/*|*/mqtt>openwire/*", "JMSCorrelationID", "order-7"),
+    Difference(FROM_MQTT, "*/mqtt>openwire/*", "JMSReplyTo", "topic://replies.a"),
     Difference(FROM_MQTT, "*/mqtt>core/*", "JMSReplyTo", "ActiveMQTopic[replies.a]"),
     Difference(FROM_MQTT, "*/mqtt>amqp/*", "correlation-id", "string order-7"),
     Difference(FROM_MQTT, "*/mqtt>amqp/*", "reply-to", "string replies.a"),
     Difference(FROM_MQTT, "*/mqtt>amqp/*", "annotation x-opt-jms-reply-to", "byte 1"),
-    Difference(FROM_MQTT, "*/mqtt>core/*|*/mqtt>amqp/*", "property string", "string grün"),
+    Difference(FROM_MQTT, "*/mqtt>core/*|*/mqtt>amqp/*|*/mqtt>openwire/*", "property string", "string grün"),
     Difference(FROM_MQTT, "*/mqtt>stomp/*", "header correlation-id", "order-7"),
     Difference(FROM_MQTT, "*/mqtt>stomp/*", "header reply-to", "replies.a"),
     Difference(FROM_MQTT, "*/mqtt>stomp/*", "header string", "grün"),
     Difference(TO_MQTT, "*>mqtt/*", "CorrelationData", f"binary {b'order-7'.hex()}"),
     Difference(TO_MQTT, "*>mqtt/*", "ResponseTopic", "replies"),
-    Difference(TO_MQTT, "*>mqtt/*", "user property *", lambda it: AS_TEXT.get(it.field.removeprefix("user property "))),
+    Difference(TO_MQTT, "*>mqtt/*", "user property *", in_user_property),
     Difference(CONTENT_TYPE, "*>mqtt/*", "ContentType", content_type("")),
     Difference(CONTENT_TYPE, "*>stomp/*", "header content-type", content_type("")),
     Difference(CONTENT_TYPE, "*/stomp>amqp/*|*/mqtt>amqp/*", "content-type", content_type("symbol ")),
@@ -75,4 +84,8 @@ HEADER_DIFFERENCES = [
     Difference("A binary property is a hexadecimal header", "*>stomp/*", "header binary", "0102"),
     Difference("A binary property is a hexadecimal header", "*>stomp/*", "header mqtt.correlation.data", b"order-7".hex()),
     Difference("The `reply-to` of an AMQP message", "*/amqp>stomp/*", "header reply-to", "replies"),
+    Difference(OPENWIRE_ID, "*/core>openwire/*|*/amqp>openwire/*", "JMSMessageID", "ID:<sent id>"),
+    Difference(OPENWIRE_ID, "*/openwire>amqp/*", "message-id", "string ID:<sent id>"),
+    Difference(OPENWIRE_FIELDS, "*/openwire>*", "* __HDR_ARRIVAL|* __HDR_COMMAND_ID|* __HDR_DROPPABLE|* __HDR_PRODUCER_ID", ABSENT),
+    Difference(OPENWIRE_FIELDS, "*/openwire>*/bare", "group-sequence|header _AMQ_GROUP_SEQUENCE|property JMSXGroupSeq", ABSENT),
 ]
