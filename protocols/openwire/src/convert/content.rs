@@ -30,9 +30,9 @@ pub(super) fn whole(kind: Kind, content: &Bytes) -> Result<(Bytes, bool), Invali
 pub(crate) fn is_streamable(kind: Kind, start: &[u8]) -> bool {
     let stream = start.get(zlib::prefix_length(kind)..).unwrap_or_default();
     // The header of a zlib stream names deflate, and is a multiple of 31 [RFC 1950 2.2].
-    let may_be_compressed = stream
-        .first_chunk()
-        .is_some_and(|header| header[0] & 0x8f == 8 && u16::from_be_bytes(*header) % 31 == 0);
+    let may_be_compressed = stream.first_chunk().is_some_and(|header| {
+        header[0] & 0x8f == 8 && u16::from_be_bytes(*header).is_multiple_of(31)
+    });
     !matches!(kind, Kind::Map | Kind::Stream) && !may_be_compressed
 }
 

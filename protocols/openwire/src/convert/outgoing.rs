@@ -299,7 +299,30 @@ fn data_structure(frame: &[u8]) -> Option<Object> {
         cache: 0,
     };
     match Decoder::new(STORED_FORMAT).decode(&mut frame.into(), limits) {
-        Ok(Some(Decoded::Command(Command::DataResponse(wrapper)))) => wrapper.data,
+        Ok(Some(Decoded::Command(Command::DataResponse(wrapper)))) => {
+            wrapper.data.filter(is_advisory_subject)
+        }
         _ => None,
+    }
+}
+
+/// Whether an advisory can be about this object. Any producer can attach one, and others may contain an exception, whose
+/// class old Java clients instantiate while they decode it (CVE-2023-46604).
+fn is_advisory_subject(object: &Object) -> bool {
+    let Object::Command(command) = object else {
+        return true;
+    };
+    match &**command {
+        Command::ConsumerInfo(info) => {
+            !matches!(info.additional_predicate, Some(Object::Command(_)))
+        }
+        Command::Message(message) => message.data_structure.is_none(),
+        Command::BrokerInfo(_)
+        | Command::ConnectionInfo(_)
+        | Command::ProducerInfo(_)
+        | Command::DestinationInfo(_)
+        | Command::RemoveInfo(_)
+        | Command::RemoveSubscriptionInfo(_) => true,
+        _ => false,
     }
 }

@@ -333,6 +333,37 @@ fn properties_of_other_protocols_become_headers_or_jms_properties() {
 }
 
 #[test]
+fn an_attached_structure_that_could_hold_an_exception_is_not_delivered() {
+    let object = |command: codec::Command| Some(Object::Command(Box::new(command)));
+    let exception = object(codec::ExceptionResponse::default().into());
+    let consumer = |additional_predicate| {
+        object(
+            codec::ConsumerInfo {
+                additional_predicate,
+                ..codec::ConsumerInfo::default()
+            }
+            .into(),
+        )
+    };
+    for (data_structure, is_delivered) in [
+        (consumer(None), true),
+        (consumer(exception.clone()), false),
+        (object(complete().into()), false),
+        (exception, false),
+    ] {
+        let from = codec::Message {
+            data_structure,
+            ..sent(MessageKind::Plain, None)
+        };
+        let to = delivered(stored(&from), 12);
+        assert_eq!(
+            to.data_structure,
+            from.data_structure.filter(|_| is_delivered)
+        );
+    }
+}
+
+#[test]
 fn a_notification_shows_the_brokers_properties() {
     let message = foreign(&[("_AMQ_NotifType", Value::Text("BINDING_ADDED"))]);
     let shown = [(
