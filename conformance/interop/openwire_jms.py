@@ -13,7 +13,7 @@ from proton import Message, byte, symbol
 
 from amqp_proton.client import Capability, Shape, dynamic
 from amqp_proton.client import Client as Amqp
-from broker import Broker, address_setting, arguments, changes, limit_time
+from broker import Broker, acceptor_parameters, address_setting, arguments, changes, limit_time
 from cutter import Cutter
 from jms import Project, asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
 
@@ -36,7 +36,8 @@ def forbid(xml):
 def configuration(names):
     small = [(f"q.{name}", "BLOCK") for name in names if name.startswith("blocked-")] + [("q.exceptions", "FAIL")]
     full = [address_setting(match, max_size_bytes=300_000, address_full_policy=policy) for match, policy in small]
-    return changes(resources(names), forbid, address_setting("q.cuts", max_delivery_attempts=-1), *full)
+    early_checks = acceptor_parameters("artemis", maxInactivityDurationInitalDelay=100)
+    return changes(resources(names), forbid, early_checks, address_setting("q.cuts", max_delivery_attempts=-1), *full)
 
 
 def cut_repeatedly(project, broker):

@@ -15,12 +15,16 @@ use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
 use crate::requests::LOGIN;
 
+/// A smaller marshalling cache is declined: the Java client keeps 100 entries free, and loops for ever if it has fewer.
+const CACHE_ENTRIES_MIN: i32 = 128;
+
 /// Answers the client's `WireFormatInfo`, and switches the encoder to the negotiated format.
 pub(crate) fn negotiate(
     info: &WireFormatInfo,
     cx: &mut Context<'_>,
 ) -> Result<Option<InactivityMonitor>, Malformed> {
-    let (own, peer) = (preferences(cx.options), Preferences::from_info(info)?);
+    let (mut own, peer) = (preferences(cx.options), Preferences::from_info(info)?);
+    own.cache = !(1..CACHE_ENTRIES_MIN).contains(&peer.cache_size);
     cx.send(&own.to_info());
     *cx.encoder = Encoder::new(own.negotiate(&peer));
     cx.send(&BrokerInfo {

@@ -44,6 +44,20 @@ fn a_first_command_other_than_wire_format_info_closes_the_connection() {
 }
 
 #[test]
+fn a_cache_that_is_too_small_for_the_java_client_is_declined() {
+    for (cache_size, is_offered) in [(8, false), (128, true), (0, true)] {
+        let own = Preferences {
+            cache_size,
+            ..preferences()
+        };
+        assert_eq!(
+            Client::negotiated(Options::default(), &own).1.cache,
+            is_offered
+        );
+    }
+}
+
+#[test]
 fn a_command_before_the_login_is_refused_and_reaches_no_engine() {
     let mut client = negotiated();
     client.sends(Message {

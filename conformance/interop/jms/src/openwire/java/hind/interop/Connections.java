@@ -22,7 +22,7 @@ import org.apache.activemq.ActiveMQConnection;
 final class Connections {
     private static final List<String> FORMATS = List.of(
         "tightEncodingEnabled=false", "cacheEnabled=false", "tightEncodingEnabled=false&cacheEnabled=false",
-        "cacheSize=8", "sizePrefixDisabled=true", "sizePrefixDisabled=true&tightEncodingEnabled=false",
+        "cacheSize=8", "cacheSize=128", "sizePrefixDisabled=true", "sizePrefixDisabled=true&tightEncodingEnabled=false",
         "stackTraceEnabled=false", "version=1", "version=2&tightEncodingEnabled=false", "version=6", "version=9");
 
     private Connections() {
@@ -69,12 +69,11 @@ final class Connections {
         }
     }
 
-    /** An idle connection outlasts its inactivity duration. */
+    /** An idle connection outlasts its inactivity duration. The acceptor has a short initial delay. */
     static void keepAlive(Client client) throws JMSException {
-        Session session = Client.auto(client.connect(Map.of("wireFormat.maxInactivityDuration", 1_500,
-            "wireFormat.maxInactivityDurationInitalDelay", 0, "jms.prefetchPolicy.all", 0)));
+        Session session = Client.auto(client.connect(Map.of("wireFormat.maxInactivityDuration", 3_000, "jms.prefetchPolicy.all", 0)));
         MessageConsumer consumer = session.createConsumer(client.queue(session));
-        Expect.equal(null, consumer.receive(3_300), "while idle");
+        Expect.equal(null, consumer.receive(6_500), "while idle");
         Client.sendNumbers(session, client.queue(session), 1);
         Expect.equal(List.of("0"), Client.take(consumer, 1), "afterwards");
     }
