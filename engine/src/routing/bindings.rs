@@ -7,7 +7,7 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
@@ -326,6 +326,11 @@ impl Router {
             self.advise_of_closed_consumer((client, consumer), turn);
         }
         self.cx.clear_alarm(id);
+        let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
+        self.cx
+            .transacted
+            .extract_if(transacted, |_, _| true)
+            .for_each(drop);
         self.notify_of_binding(id, false, turn);
         self.advise_of_queue(from, id, true, turn);
         if durable {

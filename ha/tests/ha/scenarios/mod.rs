@@ -18,6 +18,7 @@ mod diverts;
 mod exclusive;
 mod expiry;
 mod groups;
+mod keep_on_rollback;
 mod large_downloads;
 mod large_files;
 mod large_limits;
