@@ -105,22 +105,25 @@ impl Consumers {
                 return Ok(());
             }
             None if ack.ack_type == AckType::Delivered => consumer.extend_window(ranges[0].end, cx),
-            None => ranges
-                .into_iter()
-                .for_each(|it| consumer.count_redelivery(it, cx)),
+            None => {
+                for at in ranges.into_iter().flatten() {
+                    consumer.dispatched.list[at].fail(false, &mut cx.out.commands);
+                }
+            }
         }
         cx.respond(ack.header);
         Ok(())
     }
 
     /// Handles the end of a transaction with deliveries of a consumer.
-    pub fn conclude(&mut self, mut concluded: Concluded) {
+    pub fn conclude(&mut self, mut concluded: Concluded, cx: &mut Context<'_>) {
         if let Some((_, consumer)) = self.of_part(concluded.consumer) {
             concluded.deliveries.sort_unstable();
             consumer.dispatched.conclude(
                 concluded.consumer,
                 &concluded.deliveries,
                 concluded.conclusion,
+                &mut cx.out.commands,
             );
         }
     }
@@ -132,9 +135,12 @@ impl Consumers {
         cx.submit(Command::Transaction(ack.transaction, fail));
         for &(part, delivery) in &ack.deliveries {
             if let Some((_, consumer)) = self.of_part(part) {
-                consumer
-                    .dispatched
-                    .conclude(part, &[delivery], Conclusion::Requeued);
+                consumer.dispatched.conclude(
+                    part,
+                    &[delivery],
+                    Conclusion::Requeued,
+                    &mut cx.out.commands,
+                );
                 let fail = ConsumerCommand::Settle(Settle {
                     deliveries: Deliveries::One(delivery),
                     outcome: Outcome::Failed,
@@ -184,18 +190,6 @@ impl Consumer {
     fn pass(&mut self, end: usize, cx: &mut Context<'_>) {
         self.extend_window(end, cx);
         self.dispatched.list.drain(..end);
-    }
-
-    /// Counts a failed attempt. The first is counted when the consumer closes or is lost.
-    fn count_redelivery(&mut self, range: Range<usize>, cx: &mut Context<'_>) {
-        for dispatch in self.dispatched.list.range_mut(range) {
-            if std::mem::replace(&mut dispatch.is_redelivered, true) {
-                cx.submit_for(
-                    dispatch.part,
-                    ConsumerCommand::CountAttempt(dispatch.delivery),
-                );
-            }
-        }
     }
 
     /// Settles the dispatches in `ranges`, of which the later comes first, and sees to the response.

@@ -378,8 +378,8 @@ impl Connection {
             // The commit, or the end of the branch, reports what a transaction has lost.
             (Event::Refused(None, Refusal::Unknown(_) | Refusal::Xa(_)), _) => {}
             (Event::Refused(None, refusal), (_, mut cx)) => cx.send_error(refusal.into()),
-            (Event::Concluded(concluded), (State::Connected(client), _)) => {
-                client.consumers.conclude(*concluded);
+            (Event::Concluded(concluded), (State::Connected(client), mut cx)) => {
+                client.consumers.conclude(*concluded, &mut cx);
             }
             // As in Artemis: only a reconnect makes a client create its consumer again.
             (Event::Detached(consumer, refusal), (State::Connected(client), mut cx))

@@ -86,7 +86,7 @@ impl Context<'_> {
                 return self.respond(header);
             }
             (Purpose::Credit(_) | Purpose::Pull(..) | Purpose::Browse(..), _) => return,
-            (Purpose::TransactedAck(_), Some(refusal)) => {
+            (Purpose::TransactedAck(_) | Purpose::End(_), Some(refusal)) => {
                 return self.send_exception_response(header, refusal.into());
             }
             (Purpose::Commit, Some(refusal)) => throwable(ROLLED_BACK, refusal),

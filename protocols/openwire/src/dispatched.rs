@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::hash::BuildHasher;
 use std::ops::Range;
 
+use hind_model::command::{Command, ConsumerCommand};
 use hind_model::event::{Conclusion, Delivery};
 use hind_model::id::{ConsumerId, DeliveryId};
 use rustc_hash::FxBuildHasher;
@@ -36,8 +37,10 @@ pub(crate) struct Dispatch {
     pub is_credited: bool,
     /// It was acknowledged in a transaction that has not ended.
     pub is_in_transaction: bool,
-    /// The client has reported that it delivers the message again.
-    pub is_redelivered: bool,
+    /// How often a rollback has returned it to the consumer.
+    rollbacks: u16,
+    /// How often the client has reported that it delivers the message again.
+    redeliveries: u16,
 }
 
 impl Dispatch {
@@ -54,7 +57,31 @@ impl Dispatch {
             delivery: delivery.delivery,
             is_credited: is_pulled,
             is_in_transaction: false,
-            is_redelivered: false,
+            rollbacks: 0,
+            redeliveries: 0,
+        }
+    }
+
+    /// The known failed attempts. Most rollbacks are also reported as redeliveries, but older clients leave out the first.
+    fn failures(&self) -> u16 {
+        self.rollbacks.max(self.redeliveries)
+    }
+
+    /// Records a rollback or a reported redelivery, and has the engine count a new failed attempt. It counts the first one when
+    /// the consumer closes or is lost.
+    pub fn fail(&mut self, is_rollback: bool, commands: &mut Vec<Command>) {
+        let before = self.failures();
+        let count = if is_rollback {
+            &mut self.rollbacks
+        } else {
+            &mut self.redeliveries
+        };
+        *count = count.saturating_add(1);
+        if self.failures() > before.max(1) {
+            commands.push(Command::Consumer(
+                self.part,
+                ConsumerCommand::CountAttempt(self.delivery),
+            ));
         }
     }
 }
@@ -159,6 +186,7 @@ impl Dispatched {
         part: ConsumerId,
         deliveries: &[DeliveryId],
         conclusion: Conclusion,
+        commands: &mut Vec<Command>,
     ) {
         self.has_requeued |= conclusion == Conclusion::Requeued;
         let Some(last) = deliveries.last() else {
@@ -171,6 +199,9 @@ impl Dispatched {
         self.retain_in(0..end.map_or(self.list.len(), |at| at + 1), |dispatch| {
             let is_concluded =
                 dispatch.part == part && deliveries.binary_search(&dispatch.delivery).is_ok();
+            if is_concluded && conclusion == Conclusion::Kept {
+                dispatch.fail(true, commands);
+            }
             dispatch.is_in_transaction &= !is_concluded;
             conclusion == Conclusion::Kept || !is_concluded
         });
@@ -185,7 +216,7 @@ impl Dispatched {
     pub fn attempted(&self, last_delivered: Option<i64>) -> impl Iterator<Item = &Dispatch> {
         self.list.iter().filter(move |it| {
             let is_delivered = last_delivered.is_none_or(|last| it.sequence <= last);
-            !it.is_in_transaction && (is_delivered || it.is_redelivered)
+            !it.is_in_transaction && (is_delivered || it.failures() > 0)
         })
     }
 }

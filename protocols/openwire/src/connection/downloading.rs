@@ -70,6 +70,8 @@ impl Connection {
             Event::Window(id, window) if outgoing.download.is(id) => self.window(now, window, out),
             Event::DownloadFailed(id) if outgoing.download.is(id) => self.download_failed(now, out),
             Event::Stopping | Event::Blocked(_) | Event::Unblocked => return Some(event),
+            // It must precede the acknowledgements that follow a rollback, and sends nothing.
+            Event::Concluded(_) => return Some(event),
             // Of an earlier download or upload.
             Event::Window(..) | Event::DownloadFailed(_) | Event::Uploaded(..) => {}
             _ => outgoing.waiting.push_back(event),

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_model::event::{Event, Refusal};
+use hind_model::event::{Concluded, Conclusion, Event, Refusal};
 use hind_model::id;
 use hind_openwire::codec::AckType::{
     Delivered, Expired, Individual, Poison, Redelivered, Standard, Unmatched,
@@ -122,7 +122,8 @@ fn an_acknowledgement_from_before_a_failover_settles_only_the_same_message() {
 
 #[test]
 fn a_close_counts_an_attempt_only_for_messages_that_reached_the_application() {
-    let table: [(fn(&MessageId) -> i64, &[&str]); 3] = [
+    type LastDelivered = fn(&MessageId) -> i64;
+    let table: [(LastDelivered, &[&str]); 3] = [
         (|_| -1, &["Close"]),
         (|first| first.broker_sequence_id, &["Failed 1", "Close"]),
         (|_| -2, &["Failed 1", "Failed 2", "Failed 3", "Close"]),
@@ -138,6 +139,27 @@ fn a_close_counts_an_attempt_only_for_messages_that_reached_the_application() {
 fn each_redelivery_by_the_client_counts_once() {
     let (mut client, [id, ..]) = with_three();
     client.sends_all([(); 3].map(|()| ack(Redelivered, &id, &id, 1).into()));
+    client.sends(remove(Id::Consumer(consumer_id()), -1));
+    assert_eq!(
+        client.steps(),
+        ["CountAttempt", "CountAttempt", "Failed 1", "Close"]
+    );
+}
+
+#[test]
+fn a_rollback_counts_once_whether_or_not_the_client_reports_the_redelivery() {
+    let mut client = Client::connected();
+    let consumer = client.consumes(1);
+    let [id] = client.dispatched(consumer);
+    for is_reported in [false, true, true] {
+        let (deliveries, conclusion) = (vec![id::DeliveryId(1)], Conclusion::Kept);
+        client.notify(Event::Concluded(Box::new(Concluded {
+            consumer,
+            deliveries,
+            conclusion,
+        })));
+        client.sends_all(is_reported.then(|| ack(Redelivered, &id, &id, 1).into()));
+    }
     client.sends(remove(Id::Consumer(consumer_id()), -1));
     assert_eq!(
         client.steps(),
