@@ -49,6 +49,7 @@ class Cutter:
 
     def pump(self, source, sink):
         with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(65536):
                 sink.sendall(data)
                 self.passed += len(data)

@@ -37,14 +37,15 @@ def configuration(names):
     small = [(f"q.{name}", "BLOCK") for name in names if name.startswith("blocked-")] + [("q.exceptions", "FAIL")]
     full = [address_setting(match, max_size_bytes=300_000, address_full_policy=policy) for match, policy in small]
     early_checks = acceptor_parameters("artemis", maxInactivityDurationInitalDelay=100)
-    return changes(resources(names), forbid, early_checks, address_setting("q.cuts", max_delivery_attempts=-1), *full)
+    endless = [address_setting(match, max_delivery_attempts=-1) for match in ["q.cuts", "q.cuts-xa"]]
+    return changes(resources(names), forbid, early_checks, *endless, *full)
 
 
 def cut_repeatedly(project, broker):
-    """The sockets of `failover:` clients are cut three times a second."""
+    """The sockets of `failover:` clients are cut four times a second."""
     direct = broker.port(project.acceptor)
-    with Cutter(direct, 0.3) as cutter:
-        passed = project.run(broker, "cuts:relay", port=cutter.port, properties=[f"hind.direct.port={direct}"])
+    with Cutter(direct, 0.25) as cutter:
+        passed = project.run(broker, "cuts:local", "cuts-xa:branches", port=cutter.port, properties=[f"hind.direct.port={direct}"])
         print(f"        {cutter.cuts} cuts")
     return passed
 

@@ -58,7 +58,8 @@ final class Factory {
         scenarios.put("classic:consumers", Advisories::consumers);
         scenarios.put("classic:virtual-topics", VirtualTopics::queues);
         scenarios.put("classic:retroactive", ConsumerOptions::retroactive);
-        scenarios.put("cuts:relay", FailingOver::relay);
+        scenarios.put("cuts:local", FailingOver::localTransactions);
+        scenarios.put("cuts-xa:branches", FailingOver::branches);
     }
 
     static ConnectionFactory of(int port, Map<String, Object> options) {

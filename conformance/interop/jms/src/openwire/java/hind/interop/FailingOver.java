@@ -2,87 +2,129 @@
 package hind.interop;
 
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import javax.jms.Connection;
 import javax.jms.JMSException;
 import javax.jms.MessageConsumer;
 import javax.jms.MessageProducer;
-import javax.jms.Queue;
 import javax.jms.Session;
 import javax.jms.TextMessage;
+import javax.jms.XASession;
+import javax.transaction.xa.XAException;
+import javax.transaction.xa.XAResource;
+import javax.transaction.xa.Xid;
 import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.ActiveMQXAConnectionFactory;
 
 /** `failover:` clients whose sockets are cut again and again. The property `hind.direct.port` bypasses the cuts. */
 final class FailingOver {
-    private static final long SECONDS = 10;
-    private static final String END = "end";
+    private static final int MESSAGES = 600;
+
+    /** Runs work in one transaction, and returns whether that has certainly committed. */
+    private interface Transaction {
+        boolean run(Session session, Expect.Action work) throws JMSException;
+    }
 
     private FailingOver() {
     }
 
+    static void localTransactions(Client client) throws Exception {
+        relay(client, failover(client), FailingOver::inLocalTransaction);
+    }
+
+    static void branches(Client client) throws Exception {
+        relay(client, new ActiveMQXAConnectionFactory(failover(client).getBrokerURL()), FailingOver::inBranch);
+    }
+
+    private static ActiveMQConnectionFactory failover(Client client) {
+        return (ActiveMQConnectionFactory) Factory.ofAny(List.of(client.port), Map.of("maxReconnectDelay", 20));
+    }
+
     /** One client sends, and another moves each message to a second queue in a transaction. Each arrives there once. */
-    static void relay(Client client) throws Exception {
-        try (Connection producing = connect(client); Connection relaying = connect(client);
+    private static void relay(Client client, ActiveMQConnectionFactory factory, Transaction transaction) throws Exception {
+        // Otherwise the client itself dead-letters what it has seen before or too often.
+        factory.setCheckForDuplicates(false);
+        factory.getRedeliveryPolicy().setMaximumRedeliveries(-1);
+        factory.getRedeliveryPolicy().setInitialRedeliveryDelay(0);
+        factory.getRedeliveryPolicy().setRedeliveryDelay(0);
+        factory.getPrefetchPolicy().setAll(10);
+        try (Connection producing = failover(client).createConnection(Client.USER, Client.USER);
+             Connection relaying = factory.createConnection(Client.USER, Client.USER);
              Client direct = new Client(client.scenario, Integer.getInteger("hind.direct.port"))) {
+            AtomicBoolean isDone = new AtomicBoolean();
+            FutureTask<Integer> rollbacks = new FutureTask<>(() -> move(client, relaying, transaction, isDone));
+            new Thread(rollbacks).start();
             Session session = Client.auto(producing);
-            Queue from = client.queue(session);
-            Queue to = client.otherQueue(session);
-            CompletableFuture<Integer> rollbacks = CompletableFuture.supplyAsync(() -> move(relaying, from, to));
-            MessageProducer producer = session.createProducer(from);
-            int sent = 0;
-            for (long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(SECONDS); System.nanoTime() < end && sent < 5_000; sent++) {
-                producer.send(session.createTextMessage(Integer.toString(sent)));
+            Client.sendNumbers(session, client.queue(session), MESSAGES);
+            List<String> texts;
+            try (MessageConsumer moved = Client.auto(direct.connect()).createConsumer(client.otherQueue(session))) {
+                texts = new ArrayList<>(Client.take(moved, MESSAGES));
             }
-            Session checking = Client.auto(direct.connect());
-            MessageConsumer moved = checking.createConsumer(to);
-            List<String> texts = new ArrayList<>(Client.take(moved, sent));
-            producer.send(session.createTextMessage(END));
+            isDone.set(true);
             int rolledBack = rollbacks.get(Client.PATIENCE, TimeUnit.MILLISECONDS);
-            texts.sort(java.util.Comparator.comparingInt(Integer::parseInt));
-            Expect.that(Queues.numbers(0, sent).equals(texts), texts.stream().distinct().count() + " distinct messages of " + sent);
-            Expect.equal(List.of(END), Client.take(moved, 1), "after the last message");
-            System.out.println("        " + sent + " messages, each once; " + rolledBack + " rollbacks");
+            texts.sort(Comparator.comparingInt(Integer::parseInt));
+            long distinct = texts.stream().distinct().count();
+            Expect.that(Queues.numbers(0, MESSAGES).equals(texts), texts.size() + " messages, " + distinct + " distinct, of " + MESSAGES);
+            Expect.equal(List.of(), Queues.drain(direct, client.otherQueue(session)), "duplicates");
+            System.out.println("        " + MESSAGES + " messages, each once; " + rolledBack + " rollbacks");
         }
     }
 
-    private static Connection connect(Client client) throws JMSException {
-        Map<String, Object> options = Map.of("maxReconnectDelay", 20, "jms.prefetchPolicy.all", 20, "jms.checkForDuplicates", false);
-        ActiveMQConnectionFactory factory = (ActiveMQConnectionFactory) Factory.ofAny(List.of(client.port), options);
-        factory.getRedeliveryPolicy().setMaximumRedeliveries(-1);
-        Connection connection = factory.createConnection(Client.USER, Client.USER);
+    /** Returns the number of transactions that failed or were in doubt. */
+    private static int move(Client client, Connection connection, Transaction transaction, AtomicBoolean isDone) throws JMSException {
         connection.start();
-        return connection;
+        Session session = connection.createSession(true, Session.SESSION_TRANSACTED);
+        MessageConsumer consumer = session.createConsumer(client.queue(session));
+        MessageProducer producer = session.createProducer(client.otherQueue(session));
+        int rollbacks = 0;
+        while (!isDone.get()) {
+            boolean committed = transaction.run(session, () -> {
+                if (consumer.receive(200) instanceof TextMessage message) {
+                    producer.send(session.createTextMessage(message.getText()));
+                }
+            });
+            rollbacks += committed ? 0 : 1;
+        }
+        return rollbacks;
     }
 
-    /** Returns the number of rollbacks. */
-    private static int move(Connection connection, Queue from, Queue to) {
+    private static boolean inLocalTransaction(Session session, Expect.Action work) throws JMSException {
         try {
-            Session session = connection.createSession(true, Session.SESSION_TRANSACTED);
-            MessageConsumer consumer = session.createConsumer(from);
-            MessageProducer producer = session.createProducer(to);
-            int rollbacks = 0;
-            for (String text = ""; !text.equals(END);) {
-                if (consumer.receive(text.equals("in doubt") ? 2_000 : Client.PATIENCE) instanceof TextMessage message) {
-                    text = message.getText();
-                } else {
-                    break;
-                }
-                try {
-                    producer.send(session.createTextMessage(text));
-                    session.commit();
-                } catch (JMSException rolledBack) {
-                    session.rollback();
-                    rollbacks++;
-                    // The commit of the last message may have succeeded all the same.
-                    text = text.equals(END) ? "in doubt" : text;
-                }
+            work.run();
+            session.commit();
+            return true;
+        } catch (JMSException rolledBack) {
+            session.rollback();
+            return false;
+        }
+    }
+
+    private static boolean inBranch(Session session, Expect.Action work) {
+        XAResource resource = ((XASession) session).getXAResource();
+        Xid xid = new XaBranches.Name("cut " + System.nanoTime());
+        try {
+            resource.start(xid, XAResource.TMNOFLAGS);
+            try {
+                work.run();
+            } finally {
+                resource.end(xid, XAResource.TMSUCCESS);
             }
-            return rollbacks;
-        } catch (JMSException error) {
-            throw new IllegalStateException(error);
+            if (resource.prepare(xid) == XAResource.XA_OK) {
+                resource.commit(xid, false);
+            }
+            return true;
+        } catch (JMSException | XAException failure) {
+            try {
+                resource.rollback(xid);
+            } catch (XAException complete) {
+                Expect.equal(XAException.XAER_NOTA, complete.errorCode, "the rollback after " + failure);
+            }
+            return false;
         }
     }
 }

@@ -14,7 +14,7 @@ import javax.transaction.xa.Xid;
 
 /** XA as OpenWire has it: the client redelivers after a rollback, and start, join and resume are one command. */
 final class XaBranches {
-    private record Name(int getFormatId, byte[] getGlobalTransactionId, byte[] getBranchQualifier) implements Xid {
+    record Name(int getFormatId, byte[] getGlobalTransactionId, byte[] getBranchQualifier) implements Xid {
         Name(String global) {
             this(7, global.getBytes(), new byte[] {1});
         }
