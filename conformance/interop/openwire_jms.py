@@ -7,6 +7,7 @@ Needs `mvn` and `java`; Maven fetches the clients from its registry.
 
 import sys
 import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
 from proton import Message, byte, symbol
@@ -27,30 +28,31 @@ CLIENTS = {
 NEWEST = "activemq-client-6.3.1"
 
 
-def forbid(xml):
+def forbid(xml: str) -> str:
     """A change of broker.xml: no role has a permission on the address `forbidden`."""
     setting = '<security-setting match="forbidden"><permission type="send" roles="none"/></security-setting>'
     return xml.replace("<security-settings>", f"<security-settings>\n{setting}", 1)
 
 
-def configuration(names):
+def configuration(names: list[str]) -> Callable[[str], str]:
     small = [(f"q.{name}", "BLOCK") for name in names if name.startswith("blocked-")] + [("q.exceptions", "FAIL")]
     full = [address_setting(match, max_size_bytes=300_000, address_full_policy=policy) for match, policy in small]
     early_checks = acceptor_parameters("artemis", maxInactivityDurationInitalDelay=100)
     endless = [address_setting(match, max_delivery_attempts=-1) for match in ["q.cuts", "q.cuts-xa"]]
-    return changes(resources(names), forbid, early_checks, *endless, *full)
+    configure: Callable[[str], str] = changes(resources(names), forbid, early_checks, *endless, *full)
+    return configure
 
 
-def cut_repeatedly(project, broker):
+def cut_repeatedly(project: Project, broker: Broker) -> bool:
     """The sockets of `failover:` clients are cut four times a second."""
     direct = broker.port(project.acceptor)
     with Cutter(direct, 0.25) as cutter:
-        passed = project.run(broker, "cuts:local", "cuts-xa:branches", port=cutter.port, properties=[f"hind.direct.port={direct}"])
+        passed: bool = project.run(broker, "cuts:local", "cuts-xa:branches", port=cutter.port, properties=[f"hind.direct.port={direct}"])
         print(f"        {cutter.cuts} cuts")
     return passed
 
 
-def answered_at_dynamic_node(project, broker):
+def answered_at_dynamic_node(project: Project, broker: Broker) -> bool:
     """An OpenWire client replies to the temporary queue of an AMQP client, which names it as Qpid JMS does."""
     with Amqp(broker) as asking:
         answers = asking.receiver(None, Shape(dynamic))
@@ -62,18 +64,18 @@ def answered_at_dynamic_node(project, broker):
     return True
 
 
-def classic_features(xml):
+def classic_features(xml: str) -> str:
     """A change of broker.xml: advisories, virtual topics, and a retroactive address."""
     rules = "Consumer.*.%3E%3B2,Aware.*.%3E%3B2%3BselectorAware=true"
     xml = xml.replace("supportAdvisory=false", f"supportAdvisory=true;virtualTopicConsumerWildcards={rules}", 1)
-    return address_setting("retroactive", retroactive_message_count=2)(xml)
+    return str(address_setting("retroactive", retroactive_message_count=2)(xml))
 
 
-def with_classic_features(project, broker):
+def with_classic_features(project: Project, broker: Broker) -> bool:
     """These scenarios need another acceptor, and so a broker of their own."""
     names = [f"classic:{name}" for name in ["connections", "destinations", "consumers", "virtual-topics", "retroactive"]]
     with Broker(broker.program, configure=classic_features, anonymous=False) as configured:
-        passed = project.run(configured, *names)
+        passed: bool = project.run(configured, *names)
         if not passed:
             configured.print_log()
     return passed
@@ -83,7 +85,7 @@ STORIES = {"xa": killed_between_phases, "mqtt": asked_over_mqtt, "amqp": asked_o
            "dynamic": answered_at_dynamic_node, "classic": with_classic_features}
 
 
-def main():
+def main() -> int:
     parser = arguments(__doc__.splitlines()[0])
     parser.add_argument("--client", action="append", choices=CLIENTS, help="only this one; may be given again")
     parser.add_argument("names", nargs="*", help=f"only these scenarios; also {', '.join(STORIES)}")
