@@ -37,10 +37,48 @@ impl Fuzz {
         self.dispatched.get(recent).cloned().unwrap_or_default()
     }
 
-    fn command(&mut self) -> Command {
+    fn acknowledgement(&mut self, transaction_id: Option<TransactionId>, number: i32) -> Command {
         use AckType::*;
+        let types = [
+            Standard,
+            Standard,
+            Individual,
+            Delivered,
+            Redelivered,
+            Poison,
+            Expired,
+            AckType::Unknown(9),
+        ];
+        let ack = ack(
+            self.pick(&types),
+            &self.message_id(),
+            &self.message_id(),
+            number,
+        );
+        MessageAck {
+            transaction_id,
+            ..ack
+        }
+        .into()
+    }
+
+    fn transaction(&mut self, transaction_id: Option<TransactionId>) -> Command {
         use TransactionOperation::*;
-        let transaction_id = self.pick(&[None, None, local(1), local(2), branch(1), branch(2)]);
+        let operations = [
+            Begin,
+            Begin,
+            End,
+            Prepare,
+            CommitOnePhase,
+            CommitTwoPhase,
+            Rollback,
+            Recover,
+            Forget,
+        ];
+        transaction(self.pick(&operations), transaction_id).into()
+    }
+
+    fn destination(&mut self) -> Option<Destination> {
         let name = self.pick(&[
             "q",
             "q",
@@ -56,10 +94,15 @@ impl Fuzz {
             DestinationKind::Topic,
             DestinationKind::TempQueue,
         ]);
-        let destination = (self.below(20) > 0).then(|| Destination {
+        (self.below(20) > 0).then(|| Destination {
             kind,
             name: name.into(),
-        });
+        })
+    }
+
+    fn command(&mut self) -> Command {
+        let transaction_id = self.pick(&[None, None, local(1), local(2), branch(1), branch(2)]);
+        let destination = self.destination();
         let number = self.pick(&[i32::MIN, -1, 0, 0, 1, 2, 3, i32::MAX]);
         let (consumer_id, producer_id) = (consumer_id(), producer_id(self.pick(&[1, 1, 2])));
         match self.below(16) {
@@ -70,43 +113,8 @@ impl Fuzz {
                 ..message("q")
             }
             .into(),
-            3..=6 => {
-                let types = [
-                    Standard,
-                    Standard,
-                    Individual,
-                    Delivered,
-                    Redelivered,
-                    Poison,
-                    Expired,
-                    AckType::Unknown(9),
-                ];
-                let ack = ack(
-                    self.pick(&types),
-                    &self.message_id(),
-                    &self.message_id(),
-                    number,
-                );
-                MessageAck {
-                    transaction_id,
-                    ..ack
-                }
-                .into()
-            }
-            7..=9 => {
-                let operations = [
-                    Begin,
-                    Begin,
-                    End,
-                    Prepare,
-                    CommitOnePhase,
-                    CommitTwoPhase,
-                    Rollback,
-                    Recover,
-                    Forget,
-                ];
-                transaction(self.pick(&operations), transaction_id).into()
-            }
+            3..=6 => self.acknowledgement(transaction_id, number),
+            7..=9 => self.transaction(transaction_id),
             10 => {
                 let (browser, subscription_name) =
                     (self.below(4) == 0, self.pick(&[None, Some("s".into())]));
