@@ -78,7 +78,8 @@ pub(crate) fn sources(
                 Subscription::Named {
                     queue: queue.into(),
                     durable: true,
-                    shared: false,
+                    // As in Artemis, the queue has no `max-consumers`; `reconcile` refuses a second subscriber.
+                    shared: true,
                 }
             }
             _ => Subscription::Temporary,
