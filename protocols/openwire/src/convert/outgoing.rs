@@ -184,9 +184,9 @@ struct Properties<'a> {
 
 impl Properties<'_> {
     fn add(&mut self, name: &str, value: Value<'_>, to: &mut codec::Message) {
-        if name.starts_with(header::PREFIX) {
+        if let Some(unprefixed) = name.strip_prefix(header::PREFIX) {
             if name == header::FAILURE_CAUSE {
-                self.put(&name[header::PREFIX.len()..], value);
+                self.put(unprefixed, value);
             }
             return set_openwire_field(name, value, to);
         }
