@@ -47,6 +47,7 @@ USUAL = [*PYTHON_PROTOCOLS, "core", "core57", "amqp-jms"]
 FILL = "fill"
 FILL_SECONDS = 600
 DRAIN_SECONDS = 300
+OUTPUT_LINES = 200
 
 
 class Programs:
@@ -121,6 +122,12 @@ class Programs:
                 process.kill()
             if status != 0 and protocol not in self.ended_early:
                 self.ended_early.append(protocol)
+
+    def print_outputs(self, names: set[str]) -> None:
+        """Prints the end of what these programs wrote, because the folder of a run is deleted unless `--keep` is given."""
+        for name in sorted(names & self.processes.keys()):
+            lines = self.output(name).read_text(encoding="utf-8", errors="replace").splitlines()
+            print(f"    output of {name}:", *lines[-OUTPUT_LINES:], sep="\n        ", flush=True)
 
     def end(self):
         for process in self.processes.values():

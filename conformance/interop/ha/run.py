@@ -191,6 +191,7 @@ class Run:
         """Everything is consumed; what the ledger says then."""
         self.programs.finish()
         ledger = self.programs.ledger.read()
+        self.programs.print_outputs({*self.programs.ended_early, *(stream.split(".")[0] for stream in ledger.lost())})
         activations = [(moment, node.host) for node in [self.a, self.b] for moment in node.moments(ACTIVE)]
         texts = [text for _, text in self.events]
         gaps = ledger.gaps([moment for moment, _ in self.events])

@@ -20,8 +20,8 @@ import javax.jms.TextMessage;
  * What `ha/load.py` is for clients in Python, for JMS over Core, AMQP or OpenWire: `Load URL RECORDS RATE NAME` produces to `NAME.flow` and `NAME.hold`,
  * consumes `NAME.flow`, and on a line of standard input consumes the rest and ends.
  *
- * It is written as applications are: connections and sessions are made once. A session that is closed for good ends the
- * program with status 3.
+ * It is written as applications are: connections and sessions are made once. A session that is closed for good, or an
+ * exception that no failover explains, ends the program with status 3.
  */
 public final class Load {
     private static final String BODY = ".".repeat(256);
@@ -61,11 +61,24 @@ public final class Load {
         }
         load.start(hold, load::consume);
         int missing = records.waitForAll(SILENCE_SECONDS);
+        if (missing > 0) {
+            printThreads();
+        }
         load.consuming = false;
         System.out.println(arguments[3] + ": " + records.acknowledged() + " acknowledged, " + missing + " missing");
         System.out.flush();
         // A client that still waits for a broker does not keep the process.
         Runtime.getRuntime().halt(0);
+    }
+
+    /** Shows whether the consumer still asks for messages or waits inside its client. */
+    private static void printThreads() {
+        Thread.getAllStackTraces().forEach((thread, frames) -> {
+            System.out.println(thread.getName() + " " + thread.getState());
+            for (StackTraceElement frame : frames) {
+                System.out.println("    at " + frame);
+            }
+        });
     }
 
     private Thread start(String stream, Loop loop) {
@@ -74,14 +87,28 @@ public final class Load {
                 Connection connection = factory.createConnection("a", "a");
                 connection.start();
                 loop.run(stream, connection, connection.createSession(false, Session.AUTO_ACKNOWLEDGE));
-            } catch (JMSException closed) {
-                closed.printStackTrace();
+            } catch (JMSException | RuntimeException fatal) {
+                // A consumer that ended unnoticed would make the messages that still wait on its queue look lost.
+                fatal.printStackTrace();
                 Runtime.getRuntime().halt(3);
             }
         });
         thread.setDaemon(true);
         thread.start();
         return thread;
+    }
+
+    /**
+     * The Core client throws the unchecked AMQ219061 when a call's `callFailoverTimeout` ends while the client moves the session to
+     * its new connection. That timeout is 30 s, which is also how long some scenarios leave the clients without a broker.
+     */
+    private static void rethrowUnlessFailover(Exception failure) throws JMSException {
+        if (failure instanceof javax.jms.IllegalStateException closed) {
+            throw closed;
+        }
+        if (failure instanceof RuntimeException unchecked && !String.valueOf(unchecked.getMessage()).startsWith("AMQ219061")) {
+            throw unchecked;
+        }
     }
 
     private void produce(String stream, Connection connection, Session session) throws JMSException {
@@ -96,9 +123,8 @@ public final class Load {
             long sentAt = System.nanoTime();
             try {
                 producer.send(message);
-            } catch (javax.jms.IllegalStateException closed) {
-                throw closed;
-            } catch (JMSException failure) {
+            } catch (JMSException | RuntimeException failure) {
+                rethrowUnlessFailover(failure);
                 // "Unblocked" by a failover, or not answered in time: it may have arrived or not.
                 records.failed(stream, number, sentAt, before);
                 continue;
@@ -113,9 +139,8 @@ public final class Load {
             Message message;
             try {
                 message = consumer.receive(500);
-            } catch (javax.jms.IllegalStateException closed) {
-                throw closed;
-            } catch (JMSException failure) {
+            } catch (JMSException | RuntimeException failure) {
+                rethrowUnlessFailover(failure);
                 continue;
             }
             if (message instanceof TextMessage text) {
