@@ -6,7 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from broker import Broker
+from broker import RESERVED, Broker
+
+# paho-mqtt uses select(), which fails for descriptors from 1024 on; its connections then time out without a reason.
+DESCRIPTORS_MAX = 512
 
 
 def pytest_addoption(parser):
@@ -37,6 +40,17 @@ def artemis(request):
     if not launcher or not Path(launcher).is_file():
         pytest.skip("--artemis names no Artemis")
     return Path(launcher).resolve()
+
+
+@pytest.fixture(autouse=True)
+def release_ports():
+    """Releases the ports that a test reserved, each of which holds a descriptor, and reports descriptors that accumulate."""
+    before = len(RESERVED)
+    yield
+    while len(RESERVED) > before:
+        RESERVED.pop().close()
+    descriptors = len(list(Path("/proc/self/fd").iterdir()))
+    assert descriptors < DESCRIPTORS_MAX, f"{descriptors} descriptors are open after the test: close those that it or an earlier one opened"
 
 
 @pytest.fixture
