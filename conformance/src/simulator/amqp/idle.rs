@@ -72,7 +72,9 @@ impl Idle {
             return broken(format!("nothing came for {broker_idle} ns"));
         }
         if self.mute && !may_wait && client_idle > (TIME_OUT + SLACK) * MS {
-            return broken(format!("nobody missed a client for {client_idle} ns"));
+            return broken(format!(
+                "the broker kept a client that was idle for {client_idle} ns"
+            ));
         }
         Ok(())
     }

@@ -111,7 +111,7 @@ impl HeartBeat {
         }
         if self.mute && !may_wait && client_idle > (CONNECTION_TTL_MIN + SLACK + NOT_READ) * MS {
             return broken(format!(
-                "nobody missed a client for {client_idle} ns: {self:?}"
+                "the broker kept a client that was idle for {client_idle} ns: {self:?}"
             ));
         }
         Ok(())
