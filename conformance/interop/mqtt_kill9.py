@@ -143,6 +143,8 @@ class Round:
             self.restarts.append(self.broker.start())
             for peer in (once, exactly, publisher):
                 peer.again()
+            # The next kill may be due at once, and must not cut off the CONNACK that shows whether the session is present.
+            self.wait(lambda: all(len(peer.presents) > len(self.restarts) for peer in (once, exactly, publisher)), lambda: 0, "the CONNACKs")
         self.wait(lambda: not sending.is_alive(), lambda: self.sent, "the publisher to send all")
         self.wait(lambda: publisher.acknowledged == self.sent, lambda: publisher.acknowledged, "acknowledgements")
         for subscriber in (once, exactly):
