@@ -9,6 +9,13 @@ trap 'rm -rf "$scratch"' EXIT
 results="$scratch/results"
 : >"$results"
 
+# failure_excerpt NAME LOG: the output of a failed step without the lines about what went well, for the end of the run.
+failure_excerpt() {
+    printf '\n=== FAILED: %s\n' "$1"
+    awk '/^ok |\.\.\. ok$|^test result: ok|^ *(Running|Doc-tests) |^running |^$| INFO  \[/ { next }
+        ++shown <= 30 { print substr($0, 1, 240) }' "$2"
+}
+
 # required NAME COMMAND…: runs one step and prints its output in one piece. The other steps go on after a failure.
 # A step that cannot run prints a line that starts with "skipped: "; under CI=true that fails it.
 required() {
@@ -33,6 +40,7 @@ required() {
         printf '\n=== %s\n' "$name"
         cat "$log"
         printf -- '--- %s: %s in %d s (exit status %d)\n' "$name" "$result" "$seconds" "$status"
+        if [[ $result == FAILED ]]; then failure_excerpt "$name" "$log" >>"$scratch/failures"; fi
         echo "$result $seconds $((user + system)) $name" >&9
     } 9>>"$results"
 }
@@ -71,10 +79,11 @@ at_idle_priority() {
     setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' idle timeout --kill-after=20 3600 "$@"
 }
 
-# Prints the table of steps; fails if a step failed or none ran.
+# Prints the table of steps and an excerpt of each failure; fails if a step failed or none ran.
 summary() {
     printf '\n=== steps: result, seconds, CPU seconds\n'
     sort -k2,2rn "$results"
+    if [[ -f $scratch/failures ]]; then cat "$scratch/failures"; fi
     printf '\n=== %d s in all\n' "$SECONDS"
     awk '{ count[$1]++ }
         END {
