@@ -2,11 +2,17 @@
 //! Hierarchical matching: which of the configured patterns rule a name, most specific first (manual, chapters "Address
 //! Settings" and "Authentication & Authorization").
 
-use crate::address::name::{QUALIFIER, WildcardSyntax};
+mod index;
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
+
+use smallvec::SmallVec;
+
+use crate::address::name::{QUALIFIER, WildcardSyntax};
+use index::Index;
 
 /// Patterns with a value each, as `address-settings` and `security-settings` use them; the caller merges the values of
 /// [`all`](Self::all) and caches what comes out.
@@ -23,15 +29,24 @@ use std::fmt;
 /// 3. without `#`: by the first word that is `*` in only one of the two, whose pattern is the less specific, then
 ///    shorter before longer (`a*` before `ab*`, as in Artemis).
 ///
-/// Equals are ordered by their text. Exact and literal patterns are found without looking at others; wildcard patterns
-/// are tried one after another.
+/// Equals are ordered by their text. A lookup does not examine patterns whose literal words and word prefixes differ
+/// from the name's.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Matches<T> {
     syntax: WildcardSyntax,
     literal_markers: Option<(char, char)>,
     exact: BTreeMap<Box<str>, T>,
     literal: BTreeMap<Box<str>, T>,
-    wildcard: BTreeMap<Specificity, T>,
+    wildcard: BTreeMap<Arc<Specificity>, T>,
+    index: Index,
+}
+
+/// The patterns that match a name. Two names with equal sets get the same values from one [`Matches`].
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct MatchSet {
+    /// The name, if an exact or literal pattern spells it.
+    spelled: Option<Box<str>>,
+    wildcard: SmallVec<[Arc<str>; 2]>,
 }
 
 /// A pattern that cannot be used: characters follow the any-words wildcard.
@@ -62,6 +77,7 @@ impl<T> Matches<T> {
             exact,
             literal,
             wildcard,
+            index: Index::default(),
         }
     }
 
@@ -74,8 +90,12 @@ impl<T> Matches<T> {
         Ok(if self.is_exact(pattern) {
             self.exact.insert(pattern.into(), value)
         } else {
-            self.wildcard
-                .insert(Specificity::of(pattern, &self.syntax), value)
+            let pattern = Arc::new(Specificity::of(pattern, &self.syntax));
+            let before = self.wildcard.insert(Arc::clone(&pattern), value);
+            if before.is_none() {
+                self.index.insert(pattern, &self.syntax);
+            }
+            before
         })
     }
 
@@ -98,8 +118,14 @@ impl<T> Matches<T> {
         } else if self.is_exact(pattern) {
             self.exact.remove(pattern)
         } else {
-            self.wildcard
-                .remove(&Specificity::of(pattern, &self.syntax))
+            let removed = self
+                .wildcard
+                .remove(&Specificity::of(pattern, &self.syntax))?;
+            self.index = Index::default();
+            for pattern in self.wildcard.keys() {
+                self.index.insert(Arc::clone(pattern), &self.syntax);
+            }
+            Some(removed)
         }
     }
 
@@ -128,11 +154,19 @@ impl<T> Matches<T> {
     pub fn all<'m>(&'m self, name: &'m str) -> impl Iterator<Item = &'m T> {
         let exact = self.exact.get(name).into_iter();
         let literal = self.literal.get(name).into_iter();
-        let wildcard = self
-            .wildcard
-            .iter()
-            .filter(move |(pattern, _)| pattern.matches(name, &self.syntax));
-        exact.chain(literal).chain(wildcard.map(|(_, value)| value))
+        let wildcard = self.index.matching(name, &self.syntax).into_iter();
+        let wildcard = wildcard.filter_map(|pattern| self.wildcard.get(pattern));
+        exact.chain(literal).chain(wildcard)
+    }
+
+    /// The patterns that match `name`, as a key for caching what [`all`](Self::all) returns.
+    pub fn set_of(&self, name: &str) -> MatchSet {
+        let is_spelled = self.exact.contains_key(name) || self.literal.contains_key(name);
+        let wildcard = self.index.matching(name, &self.syntax).into_iter();
+        MatchSet {
+            spelled: is_spelled.then(|| name.into()),
+            wildcard: wildcard.map(|it| Arc::clone(&it.pattern)).collect(),
+        }
     }
 
     /// The value of the pattern that is this very name and has no wildcards, as all with `::` in them.
@@ -146,11 +180,8 @@ impl<T> Matches<T> {
             .get(name)
             .or_else(|| self.literal.get(name))
             .or_else(|| {
-                let matching = self
-                    .wildcard
-                    .iter()
-                    .find(|(pattern, _)| pattern.matches(name, &self.syntax));
-                matching.map(|(_, value)| value)
+                let matching = self.index.matching(name, &self.syntax);
+                self.wildcard.get(*matching.first()?)
             })
     }
 
@@ -194,7 +225,7 @@ impl<T> Matches<T> {
 /// A wildcard pattern, ordered from most to least specific.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Specificity {
-    pattern: Box<str>,
+    pattern: Arc<str>,
     has_any_words: bool,
     /// for each word, whether it is the single-word wildcard
     single_words: Box<[bool]>,
@@ -326,6 +357,36 @@ mod tests {
             assert_eq!(matches.insert(pattern, *pattern), Ok(None), "{pattern}");
         }
         matches
+    }
+
+    #[test]
+    fn the_index_finds_the_same_patterns_as_trying_each() {
+        let mut random = crate::random::Random::new(7);
+        let mut text = |pieces: &[&str]| -> String {
+            let length = random.number() % 7;
+            let mut piece = || pieces[(random.number() % pieces.len() as u64) as usize];
+            (0..length).map(|_| piece()).collect()
+        };
+        let mut found = 0;
+        for round in 0..200 {
+            let mut all = Matches::new(WildcardSyntax::default(), None);
+            for n in 0..40 {
+                let end = ["", "#", ".#"][n % 3];
+                let pattern = text(&["a", "é", ".", ".", "*", "*", "\\"]) + end;
+                all.put(&pattern, (n % 8 != 7).then(|| pattern.clone()));
+            }
+            for _ in 0..40 {
+                let name = text(&["a", "a", "é", ".", ".", "*", "\\"]);
+                let each = all.wildcard.iter();
+                let each = each.filter(|(pattern, _)| pattern.matches(&name, &all.syntax));
+                let exact = all.exact(&name).into_iter();
+                let expected: Vec<_> = exact.chain(each.map(|(_, value)| value)).collect();
+                assert_eq!(Vec::from_iter(all.all(&name)), expected, "{round}: {name}");
+                assert_eq!(all.most_specific(&name), expected.first().copied());
+                found += expected.len();
+            }
+        }
+        assert!(found > 8_000, "only {found} matches were compared");
     }
 
     #[track_caller]
