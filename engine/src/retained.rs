@@ -2,7 +2,7 @@
 //! Retained messages: the last message that was sent to each address with the retain flag, for later subscribers (MQTT
 //! 5.0, 3.3.1.3).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::name::{WildcardSyntax, split_fqqn};
@@ -11,6 +11,7 @@ use hind_model::message::Message;
 
 use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
+use crate::id_map::IdMap;
 use crate::storage::record::MessageRecord;
 
 /// The retained messages, at most one per address. They are in the journal even if they were not sent as durable.
@@ -19,7 +20,7 @@ use crate::storage::record::MessageRecord;
 /// of their weights.
 #[derive(Debug)]
 pub struct Retained {
-    by_id: BTreeMap<MessageId, Arc<Message>>,
+    by_id: IdMap<MessageId, Arc<Message>>,
     by_address: AddressTree<MessageId>,
     expiring: BTreeSet<(u64, MessageId)>,
     memory: Ledger,
@@ -29,7 +30,7 @@ impl Retained {
     /// An empty table.
     pub fn new(syntax: WildcardSyntax) -> Self {
         Self {
-            by_id: BTreeMap::new(),
+            by_id: IdMap::default(),
             by_address: AddressTree::new(syntax),
             expiring: BTreeSet::new(),
             memory: Ledger::default(),
@@ -38,12 +39,12 @@ impl Retained {
 
     /// The retained message of an address.
     pub fn of(&self, address: &str) -> Option<&Arc<Message>> {
-        self.by_id.get(self.by_address.get(address)?)
+        self.by_id.get(*self.by_address.get(address)?)
     }
 
     /// The retained message with this id.
     pub fn get(&self, id: MessageId) -> Option<&Arc<Message>> {
-        self.by_id.get(&id)
+        self.by_id.get(id)
     }
 
     /// All retained messages, oldest first.
@@ -59,7 +60,7 @@ impl Retained {
     /// Retains a message in place of an older one of its address. Does nothing if a newer one is retained.
     pub(crate) fn put(&mut self, message: &Arc<Message>) -> Put {
         let address = split_fqqn(&message.address).0;
-        if self.by_id.contains_key(&message.id) {
+        if self.by_id.contains_key(message.id) {
             return Put::Known;
         }
         if self
@@ -86,7 +87,7 @@ impl Retained {
     }
 
     fn unlist(&mut self, id: MessageId) -> Option<Arc<Message>> {
-        let message = self.by_id.remove(&id)?;
+        let message = self.by_id.remove(id)?;
         self.expiring.remove(&(message.expiration, id));
         self.memory.subtract(weight(&message));
         Some(message)
@@ -114,7 +115,7 @@ impl Retained {
     /// The journal record of a retained message.
     pub(crate) fn record(&self, id: MessageId) -> Option<MessageRecord> {
         Some(MessageRecord {
-            message: self.by_id.get(&id)?.clone(),
+            message: self.by_id.get(id)?.clone(),
             routes: Default::default(),
         })
     }
@@ -126,9 +127,9 @@ impl Retained {
     pub fn check(&self) {
         assert_eq!(self.by_address.len(), self.by_id.len(), "retained: names");
         let mut memory = Ledger::default();
-        for (id, message) in &self.by_id {
+        for (id, message) in self.by_id.iter() {
             let named = self.by_address.get(split_fqqn(&message.address).0);
-            assert_eq!(named, Some(id), "retained: {}", message.address);
+            assert_eq!(named, Some(&id), "retained: {}", message.address);
             memory.add(weight(message));
         }
         let expiring = self

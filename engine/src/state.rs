@@ -6,21 +6,20 @@ pub(crate) mod deleted_backlog;
 mod digest;
 pub mod duplicate_id_cache;
 mod files;
+mod logged;
 mod lost_bindings;
 mod memory;
 mod pause;
 pub mod prepared;
+mod queues;
 mod retained;
 mod settings;
 
-use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
-use hind_model::id::{AddressId, LargeId, MessageId, MessageMap, PageId, QueueId};
-use hind_model::message::Message;
-use smallvec::SmallVec;
+use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
@@ -28,7 +27,6 @@ use crate::address::registry::Addresses;
 use crate::body_references::References;
 use crate::client_session::ClientSessions;
 use crate::queue::Queue;
-use crate::recent_map::RecentMap;
 use crate::retained::Retained;
 use crate::settings::Settings;
 use crate::settings::runtime::RuntimeSettings;
@@ -38,60 +36,10 @@ use crate::storage::record::{
     PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
 };
 use duplicate_id_cache::DuplicateIdCaches;
+use logged::Logged;
 use prepared::PreparedBranches;
-
-/// A message in the journal and the durable queues that it is still on.
-#[derive(Debug)]
-struct Logged {
-    message: Arc<Message>,
-    queues: SmallVec<[QueueId; 1]>,
-}
-
-/// The queues, by id and by name.
-#[derive(Debug, Default)]
-pub struct Queues {
-    by_id: RecentMap<QueueId, Queue>,
-    by_name: BTreeMap<Arc<str>, QueueId>,
-    /// Bytes of all names.
-    names: u64,
-}
-
-impl Queues {
-    /// The approximate memory of the queues in bytes, without their messages.
-    pub fn weight(&self) -> u64 {
-        const EACH: u64 = 3_072;
-        self.names + EACH * self.by_id.len() as u64
-    }
-
-    /// The queue of that name.
-    pub fn named(&self, name: &str) -> Option<&Queue> {
-        self.by_id.get(*self.by_name.get(name)?)
-    }
-
-    /// The queue with that id.
-    pub fn get(&self, id: QueueId) -> Option<&Queue> {
-        self.by_id.get(id)
-    }
-
-    pub(crate) fn get_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
-        self.by_id.get_mut(id)
-    }
-
-    /// All queues, sorted by name.
-    pub fn iter(&self) -> impl Iterator<Item = &Queue> {
-        self.by_name.values().filter_map(|id| self.by_id.get(*id))
-    }
-
-    /// All queues, unordered.
-    pub(crate) fn by_id(&self) -> impl Iterator<Item = &Queue> {
-        self.by_id.values()
-    }
-
-    /// The ids of all queues, sorted by name.
-    pub fn ids(&self) -> Vec<QueueId> {
-        self.by_name.values().copied().collect()
-    }
-}
+pub use queues::Queues;
+use settings::MergedSettings;
 
 /// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
 /// and counters.
@@ -104,6 +52,8 @@ pub struct State {
     pub(crate) settings: Arc<Settings>,
     /// The configuration alone.
     pub(crate) configured: Arc<Settings>,
+    /// The merged settings that addresses share.
+    merged_settings: MergedSettings,
     /// The settings that operators have created through management.
     pub made: RuntimeSettings,
     /// Addresses.
@@ -117,7 +67,7 @@ pub struct State {
     highest_id: u64,
     /// The start of the current epoch.
     pub branch: Option<BranchStart>,
-    logged: MessageMap<Logged>,
+    logged: Logged,
     /// The reference counts of large bodies.
     pub large: References,
     /// Pages.
@@ -140,7 +90,7 @@ pub struct State {
     /// those that depend on it.
     unnamed: BTreeSet<QueueId>,
     /// Deleted queues that still have messages in memory.
-    pub(crate) deleted_queues: BTreeMap<QueueId, Queue>,
+    pub(crate) deleted_queues: BTreeMap<QueueId, Box<Queue>>,
     /// Queues whose address's record has not come yet, for the same reason.
     unbound: BTreeMap<AddressId, Vec<QueueId>>,
 }
@@ -155,7 +105,7 @@ impl State {
             id_counter: 0,
             highest_id: 0,
             branch: None,
-            logged: MessageMap::default(),
+            logged: Logged::default(),
             large: References::default(),
             pages: Pages::default(),
             retained: Retained::new(settings.wildcard),
@@ -168,6 +118,7 @@ impl State {
             unnamed: BTreeSet::new(),
             deleted_queues: BTreeMap::new(),
             unbound: BTreeMap::new(),
+            merged_settings: MergedSettings::default(),
             made: RuntimeSettings::default(),
             configured: settings.clone(),
             settings,
@@ -181,7 +132,7 @@ impl State {
 
     /// The ids of the journal messages that are still on a queue, unordered.
     pub fn logged_ids(&self) -> impl Iterator<Item = MessageId> {
-        self.logged.keys().copied()
+        self.logged.ids()
     }
 
     /// The highest id in the journal.
@@ -363,29 +314,18 @@ impl State {
 
     fn apply_message(&mut self, record: &MessageRecord, live: &mut Liveness) {
         let id = record.message.id;
-        let mut queues = SmallVec::new();
         for route in &record.routes {
             if self.queues.get(route.queue).is_none() {
                 self.unnamed.insert(route.queue);
-                let queue = Queue::unnamed(route.queue);
-                self.queues.by_id.insert(route.queue, queue);
+                self.queues.insert(Queue::unnamed(route.queue));
             }
             self.put_on(route.queue, &record.message, route.count, route.scheduled);
             self.line_up(route.queue, id);
-            queues.push(route.queue);
         }
         self.highest_id = self.highest_id.max(id.0);
-        if queues.is_empty() {
-            self.logged.remove(&id);
+        self.logged.set(id, &record.routes);
+        if record.routes.is_empty() {
             live.dead(Key::Message(id));
-        } else {
-            self.logged.insert(
-                id,
-                Logged {
-                    message: record.message.clone(),
-                    queues,
-                },
-            );
         }
     }
 
@@ -395,13 +335,7 @@ impl State {
     }
 
     pub(crate) fn unlog(&mut self, queue: QueueId, message: MessageId, live: &mut Liveness) {
-        let Entry::Occupied(mut logged) = self.logged.entry(message) else {
-            return;
-        };
-        let queues = &mut logged.get_mut().queues;
-        queues.retain(|other| *other != queue);
-        if queues.is_empty() {
-            logged.remove();
+        if self.logged.remove(message, queue) {
             live.dead(Key::Message(message));
         }
     }
@@ -418,9 +352,8 @@ impl State {
     pub(crate) fn put_address(&mut self, record: AddressRecord) {
         let id = record.id;
         self.highest_id = self.highest_id.max(id.0);
-        let settings = self.settings.clone();
-        self.addresses
-            .put(record, |name| Self::settings_of(&settings, name));
+        let (merged, settings) = (&mut self.merged_settings, &self.settings);
+        self.addresses.put(record, |name| merged.of(settings, name));
         for queue in self.unbound.remove(&id).unwrap_or_default() {
             self.bind(queue, id);
         }
@@ -431,22 +364,16 @@ impl State {
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
         let (id, address, name) = (record.id, record.address, record.name.clone());
         self.highest_id = self.highest_id.max(id.0);
-        match self.queues.by_id.get_mut(id) {
-            Some(queue) => {
-                queue.replace_record(record);
-                if !self.unnamed.remove(&id) {
-                    return;
-                }
-            }
-            None => {
-                let queue = Queue::new(record, Arc::from(""), durable);
-                self.queues.by_id.insert(id, queue);
+        if self.queues.get(id).is_none() {
+            self.queues
+                .insert(Queue::new(record, Arc::default(), durable));
+        } else {
+            self.queues.replace_record(record);
+            if !self.unnamed.remove(&id) {
+                return;
             }
         }
-        let length = name.len() as u64;
-        if self.queues.by_name.insert(name, id).is_none() {
-            self.queues.names += length;
-        }
+        self.queues.index_name(name, id);
         self.bind(id, address);
     }
 
@@ -457,7 +384,7 @@ impl State {
             return;
         };
         address.unused_since = None;
-        if let Some(queue) = self.queues.by_id.get_mut(id) {
+        if let Some(queue) = self.queues.get_mut(id) {
             queue.address = address.record.name.clone();
             queue.pauses.address = address.is_paused();
             self.addresses.bind(address_id, id);
@@ -466,14 +393,10 @@ impl State {
 
     /// Removes a queue and everything on it.
     pub(crate) fn remove_queue(&mut self, id: QueueId, live: &mut Liveness) {
-        let Some(queue) = self.queues.by_id.remove(id) else {
+        let Some(queue) = self.queues.remove(id) else {
             return;
         };
         self.unnamed.remove(&id);
-        if self.queues.by_name.get(queue.name()) == Some(&id) {
-            self.queues.by_name.remove(queue.name());
-            self.queues.names -= queue.name().len() as u64;
-        }
         self.addresses.unbind(queue.address_id(), id);
         self.pages.remove_queue(id, Some(queue.address_id()), live);
         self.add_deleted_backlog(queue, live);
@@ -545,19 +468,23 @@ impl State {
     }
 
     pub(crate) fn message_record(&self, id: MessageId) -> Option<MessageRecord> {
-        let logged = self.logged.get(&id)?;
-        let route = |queue: &QueueId| {
-            let entry = self.queues.get(*queue)?.entry(id)?;
+        let queues = self.logged.queues(id);
+        let any = queues.clone().next()?;
+        let any = self
+            .queues
+            .get(any)
+            .or_else(|| Some(self.deleted_queues.get(&any)?))?;
+        let route = |queue: QueueId| {
+            let entry = self.queues.get(queue)?.entry(id)?;
             Some(Route {
-                queue: *queue,
+                queue,
                 count: entry.attempts,
                 scheduled: entry.scheduled,
             })
         };
-        let routes = logged.queues.iter().filter_map(route).collect();
         Some(MessageRecord {
-            message: logged.message.clone(),
-            routes,
+            message: any.entry(id)?.message.clone(),
+            routes: queues.filter_map(route).collect(),
         })
     }
 
@@ -583,16 +510,10 @@ impl State {
     pub fn check(&self) {
         let mut on_queues = 0;
         // During replay, a queue may not have its name yet.
-        for queue in self
-            .queues
-            .by_id
-            .values()
-            .chain(self.deleted_queues.values())
-        {
+        for queue in self.queues.by_id().chain(self.deleted()) {
             queue.check();
             on_queues += queue
-                .sorted()
-                .iter()
+                .entries()
                 .filter(|(_, entry)| entry.paged.is_none() && queue.logs(&entry.message))
                 .count();
         }
@@ -602,7 +523,7 @@ impl State {
         self.client_sessions.check();
         self.prepared.check();
         self.check_ledgers();
-        let logged: usize = self.logged.values().map(|logged| logged.queues.len()).sum();
+        let logged = self.logged.entries();
         assert_eq!(
             on_queues, logged,
             "messages on durable queues and messages in the log"
@@ -612,7 +533,7 @@ impl State {
     /// Checks that every large body has at least one reference for each queue entry that uses it.
     fn check_large(&self) {
         let mut places: BTreeMap<LargeId, u64> = BTreeMap::new();
-        let queues = self.queues.iter().chain(self.deleted_queues.values());
+        let queues = self.queues.iter().chain(self.deleted());
         let on_queues = queues.flat_map(|queue| queue.entries());
         for large in on_queues.filter_map(|(_, entry)| entry.message.body.large()) {
             *places.entry(large.id).or_default() += 1;
@@ -628,7 +549,8 @@ impl State {
 
     /// After replay: makes every held message ready, or schedules it.
     pub(crate) fn release_all(&mut self, wall: u64) {
-        for id in self.queues.ids() {
+        let ids: Vec<QueueId> = self.queues.by_id().map(Queue::id).collect();
+        for id in ids {
             let count = self.message_count(id);
             let Some(queue) = self.queues.get_mut(id) else {
                 continue;

@@ -2,19 +2,19 @@
 //! The broker's addresses, indexed by id, name and wildcard pattern.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
-use rustc_hash::FxHashMap;
 
 use super::ledger::Ledger;
 use super::paging::Paging;
 use super::wildcard::AddressTree;
+use crate::id_map::IdMap;
 use crate::notice::RateLimitedCondition;
-use crate::recent_map::RecentMap;
 use crate::storage::record::AddressRecord;
 
 /// One address: its journal record, its queues, and its run-time state.
@@ -56,7 +56,7 @@ pub struct Address {
     /// The length of those messages' large bodies, which lie in files, in bytes.
     pub(crate) large_bytes: u64,
     /// How many of its queues hold a message that went to several.
-    pub(crate) holders: FxHashMap<MessageId, u32>,
+    pub(crate) holders: Option<Box<IdMap<MessageId, u32>>>,
     /// Whether it pages, and into which page.
     pub paging: Paging,
     /// Limits the rate of the warning that its producers are blocked.
@@ -102,7 +102,7 @@ impl Address {
 #[derive(Debug)]
 pub struct Addresses {
     syntax: WildcardSyntax,
-    by_id: RecentMap<AddressId, Address>,
+    by_id: IdMap<AddressId, Address>,
     by_name: BTreeMap<Arc<str>, AddressId>,
     /// Bytes of all names.
     names: u64,
@@ -116,7 +116,7 @@ impl Addresses {
     pub fn new(syntax: WildcardSyntax) -> Self {
         Self {
             syntax,
-            by_id: RecentMap::default(),
+            by_id: IdMap::default(),
             by_name: BTreeMap::new(),
             names: 0,
             wildcards: AddressTree::new(syntax),
@@ -126,7 +126,7 @@ impl Addresses {
 
     /// The estimated memory of the addresses without their messages, in bytes.
     pub fn weight(&self) -> u64 {
-        const EACH: u64 = 1_024;
+        const EACH: u64 = 512;
         self.names + EACH * self.by_id.len() as u64
     }
 
@@ -151,7 +151,18 @@ impl Addresses {
 
     /// All addresses, ordered by name.
     pub fn iter(&self) -> impl Iterator<Item = &Address> {
-        self.by_name.values().filter_map(|id| self.by_id.get(*id))
+        self.by_name_from(Unbounded)
+    }
+
+    /// The addresses from this name on, ordered by name.
+    pub(crate) fn by_name_from(&self, from: Bound<&str>) -> impl Iterator<Item = &Address> {
+        let ids = self.by_name.range::<str, _>((from, Unbounded));
+        ids.filter_map(|(_, id)| self.by_id.get(*id))
+    }
+
+    /// The address with the next higher id.
+    pub(crate) fn next_after(&self, id: AddressId) -> Option<&Address> {
+        Some(self.by_id.after(id).next()?.1)
     }
 
     /// All ids, ordered by name.
@@ -205,7 +216,7 @@ impl Addresses {
             reach: None,
             memory: Ledger::default(),
             large_bytes: 0,
-            holders: FxHashMap::default(),
+            holders: None,
             paging: Paging::default(),
             blocked: RateLimitedCondition::default(),
         };
@@ -229,6 +240,9 @@ impl Addresses {
             return;
         };
         if let Err(place) = address.queues.binary_search(&queue) {
+            if address.queues.is_empty() {
+                address.queues.reserve_exact(1);
+            }
             address.queues.insert(place, queue);
         }
         self.changed(id);
@@ -289,7 +303,10 @@ impl Addresses {
                     }
                 });
         }
-        let reach: Arc<[QueueId]> = queues.into();
+        let reach: Arc<[QueueId]> = match queues.is_empty() {
+            true => Arc::default(),
+            false => queues.into(),
+        };
         if let Some(address) = self.by_id.get_mut(id) {
             address.reach = Some((self.wildcard_changes, reach.clone()));
         }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The address tree: which queues on wildcard addresses receive what is sent to a concrete one.
 
+mod children;
 mod search;
-
-use std::collections::BTreeMap;
 
 use hind_model::address::name::{WildcardSyntax, Word};
 use smallvec::SmallVec;
 
+use children::Children;
 pub use search::Cursor;
 
 /// Addresses, concrete and wildcard ones, with a value each, found by the words they share with a name.
@@ -33,7 +33,7 @@ const ROOT: NodeId = 0;
 
 #[derive(Debug, Clone)]
 struct Node<T> {
-    literal: BTreeMap<Box<str>, NodeId>,
+    literal: Children,
     single: Option<NodeId>,
     any: Option<NodeId>,
     /// Whether this node's word is the any-words wildcard, which also matches further words.
@@ -45,7 +45,7 @@ struct Node<T> {
 impl<T> Node<T> {
     fn new(is_any: bool) -> Node<T> {
         Node {
-            literal: BTreeMap::new(),
+            literal: Children::None,
             single: None,
             any: None,
             is_any,
@@ -55,7 +55,7 @@ impl<T> Node<T> {
 
     fn child(&self, word: Word<'_>) -> Option<NodeId> {
         match word {
-            Word::Literal(word) => self.literal.get(word).copied(),
+            Word::Literal(word) => self.literal.get(word).map(|(_, child)| child),
             Word::Single => self.single,
             Word::Any => self.any,
         }
@@ -169,16 +169,16 @@ impl<T> AddressTree<T> {
                 named.sort_unstable();
                 named.dedup();
                 for word in named {
-                    if let Some(child) = node.literal.get(word) {
-                        pending.push((*child, after_word(&words, &positions, word)));
+                    if let Some((_, child)) = node.literal.get(word) {
+                        pending.push((child, after_word(&words, &positions, word)));
                     }
                 }
                 continue;
             }
-            for (word, child) in &node.literal {
+            for (word, child) in node.literal.iter() {
                 let next = after_word(&words, &positions, word);
                 if !next.is_empty() {
-                    pending.push((*child, next));
+                    pending.push((child, next));
                 }
             }
         }
@@ -263,7 +263,7 @@ impl<T> AddressTree<T> {
         };
         let parent = self.node_mut(parent);
         match word {
-            Word::Literal(word) => drop(parent.literal.insert(word.into(), child)),
+            Word::Literal(word) => parent.literal.insert(word, child),
             Word::Single => parent.single = Some(child),
             Word::Any => parent.any = Some(child),
         }
@@ -274,7 +274,7 @@ impl<T> AddressTree<T> {
         debug_assert!(self.node(child).is_unused());
         let parent = self.node_mut(parent);
         match word {
-            Word::Literal(word) => drop(parent.literal.remove(word)),
+            Word::Literal(word) => parent.literal.remove(word),
             Word::Single => parent.single = None,
             Word::Any => parent.any = None,
         }

@@ -77,6 +77,8 @@ impl Packets {
         self.sent.values_mut().for_each(|sent| sent.now = false);
         let received = self.received.values_mut();
         received.for_each(|received| received.now = false);
+        self.sent.shrink_to_fit();
+        self.received.shrink_to_fit();
     }
 
     /// Whether a message may be sent under a new packet id.

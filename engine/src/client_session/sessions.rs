@@ -12,6 +12,7 @@ use rustc_hash::FxHashMap;
 use super::packets::Packets;
 use super::weight;
 use crate::consumer_key::ConsumerKey;
+use crate::id_map::IdMap;
 use crate::storage::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,
 };
@@ -109,10 +110,9 @@ impl ClientSession {
 /// the earliest timer of every session that has one.
 #[derive(Debug, Default)]
 pub struct ClientSessions {
-    /// Boxed, because the table is up to half empty.
-    by_id: FxHashMap<ClientSessionId, Box<ClientSession>>,
+    by_id: IdMap<ClientSessionId, Box<ClientSession>>,
     by_client: BTreeMap<Arc<str>, ClientSessionId>,
-    subscriptions: BTreeMap<SubscriptionId, SubscriptionRecord>,
+    subscriptions: IdMap<SubscriptionId, SubscriptionRecord>,
     by_filter: BTreeMap<(ClientSessionId, Arc<str>), SubscriptionId>,
     /// The number of subscriptions of each shared queue.
     sharing: BTreeMap<Arc<str>, usize>,
@@ -133,11 +133,11 @@ impl ClientSessions {
 
     /// The session with this id.
     pub fn get(&self, id: ClientSessionId) -> Option<&ClientSession> {
-        self.by_id.get(&id).map(|session| &**session)
+        self.by_id.get(id).map(|session| &**session)
     }
 
     pub(crate) fn get_mut(&mut self, id: ClientSessionId) -> Option<&mut ClientSession> {
-        self.by_id.get_mut(&id).map(|session| &mut **session)
+        self.by_id.get_mut(id).map(|session| &mut **session)
     }
 
     /// All sessions, ordered by client id.
@@ -190,7 +190,7 @@ impl ClientSessions {
         let of = self.by_filter.range(first..);
         let of = of.take_while(|((session, _), _)| *session == id);
         let mut all: Vec<_> = of
-            .filter_map(|(_, id)| self.subscriptions.get(id))
+            .filter_map(|(_, id)| self.subscriptions.get(*id))
             .collect();
         all.sort_unstable_by_key(|record| record.id);
         all
@@ -203,7 +203,7 @@ impl ClientSessions {
         filter: &Arc<str>,
     ) -> Option<&SubscriptionRecord> {
         let id = self.by_filter.get(&(id, filter.clone()))?;
-        self.subscriptions.get(id)
+        self.subscriptions.get(*id)
     }
 
     /// All subscriptions.
@@ -224,7 +224,7 @@ impl ClientSessions {
 
     /// Removes a session, and returns its subscriptions, which are removed too.
     pub(crate) fn remove(&mut self, id: ClientSessionId) -> Vec<SubscriptionRecord> {
-        if let Some(session) = self.by_id.remove(&id) {
+        if let Some(session) = self.by_id.remove(id) {
             self.memory -= session.weight;
             self.by_client.remove(&session.client_id);
             if let Some(at) = session.alarm() {
@@ -258,7 +258,7 @@ impl ClientSessions {
             return None;
         }
         let (id, packet) = self.away.remove(&(queue, message))?;
-        let session = self.by_id.get_mut(&id)?;
+        let session = self.by_id.get_mut(id)?;
         let flight = session.packets.flight(packet);
         if flight.is_some_and(|flight| flight.qos == Qos::ExactlyOnce) {
             // The client may have the message, so the id stays in use until it reconnects and completes the exchange.
@@ -286,7 +286,7 @@ impl ClientSessions {
         will_at: Option<u64>,
         ends_at: Option<u64>,
     ) {
-        let Some(session) = self.by_id.get_mut(&id) else {
+        let Some(session) = self.by_id.get_mut(id) else {
             return;
         };
         let before = session.alarm();
@@ -315,7 +315,7 @@ impl ClientSessions {
                 expiry,
                 will,
             } => {
-                if let Some(session) = self.by_id.get_mut(session) {
+                if let Some(session) = self.by_id.get_mut(*session) {
                     session.left = *at;
                     session.expiry = *expiry;
                     if !will {
@@ -341,7 +341,7 @@ impl ClientSessions {
         else {
             return;
         };
-        let Some(of) = self.by_id.get_mut(session) else {
+        let Some(of) = self.by_id.get_mut(*session) else {
             // The session's record comes later in the journal, and includes this change.
             return;
         };
@@ -388,10 +388,11 @@ impl ClientSessions {
             }
             live.dead(Key::ClientSession(other));
         }
-        let session = self.by_id.entry(record.id).or_insert_with(|| {
-            let client_id = record.client_id.clone();
-            Box::new(ClientSession::new(record.id, client_id, true))
-        });
+        if !self.by_id.contains_key(record.id) {
+            let session = ClientSession::new(record.id, record.client_id.clone(), true);
+            self.by_id.insert(record.id, Box::new(session));
+        }
+        let session = self.by_id.get_mut(record.id).expect("inserted above");
         session.logged = true;
         session.expiry = record.expiry;
         session.left = record.left;
@@ -423,7 +424,7 @@ impl ClientSessions {
 
     /// Removes a subscription from everything but `by_filter`.
     fn unlist(&mut self, id: SubscriptionId) -> Option<SubscriptionRecord> {
-        let record = self.subscriptions.remove(&id)?;
+        let record = self.subscriptions.remove(id)?;
         self.memory -= weight::of_subscription(&record);
         if record.shared
             && let Some(count) = self.sharing.get_mut(&record.queue)
@@ -448,7 +449,7 @@ impl ClientSessions {
     /// After replay: removes the subscriptions without a session, which has ended earlier.
     pub(crate) fn forget_strays(&mut self, live: &mut Liveness) {
         let strays = self.subscriptions.values();
-        let strays = strays.filter(|record| !self.by_id.contains_key(&record.session));
+        let strays = strays.filter(|record| !self.by_id.contains_key(record.session));
         let strays: Vec<SubscriptionId> = strays.map(|record| record.id).collect();
         for id in strays {
             self.remove_subscription(id);
@@ -458,13 +459,13 @@ impl ClientSessions {
 
     /// The record of a session that is in the journal.
     pub(crate) fn record(&self, id: ClientSessionId) -> Option<ClientSessionRecord> {
-        let session = self.by_id.get(&id)?;
+        let session = self.by_id.get(id)?;
         session.logged.then(|| session.record())
     }
 
     /// The record of a subscription.
     pub(crate) fn subscription_record(&self, id: SubscriptionId) -> Option<SubscriptionRecord> {
-        self.subscriptions.get(&id).cloned()
+        self.subscriptions.get(id).cloned()
     }
 
     /// The durable state as text, one line per session and subscription.
@@ -501,7 +502,7 @@ impl ClientSessions {
         for ((queue, message), (session, packet)) in &self.away {
             let of = self
                 .by_id
-                .get(session)
+                .get(*session)
                 .and_then(|of| of.packets.flight(*packet));
             let is_theirs = |flight: Flight| flight.queue == *queue && flight.message == *message;
             assert!(

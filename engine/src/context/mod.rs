@@ -19,7 +19,7 @@ use hind_model::time::Now;
 
 use crate::consumer_key::ConsumerKey;
 use crate::gate::{Gate, Held};
-use crate::recent_map::RecentMap;
+use crate::id_map::IdMap;
 use crate::session::Client;
 use crate::session::blocks::Blocks;
 use crate::settings::Settings;
@@ -37,8 +37,8 @@ pub(crate) struct Context {
     pub settings: Arc<Settings>,
     pub state: State,
     pub gate: Gate,
-    /// Boxed, because the map moves its values and there may be many connections.
-    pub clients: RecentMap<ConnectionId, Box<Client>>,
+    /// Boxed, because the map moves its values.
+    pub clients: IdMap<ConnectionId, Box<Client>>,
     /// The connections whose producers are blocked.
     pub blocks: Blocks,
     pub random: Random,
@@ -68,7 +68,7 @@ impl Context {
             state: State::new(settings.clone()),
             settings,
             gate: Gate::default(),
-            clients: RecentMap::default(),
+            clients: IdMap::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),
             node_id: Arc::default(),

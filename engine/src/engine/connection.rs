@@ -100,7 +100,7 @@ impl Engine {
 
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
-        let clients = self.router.cx.clients.keys().into_iter();
+        let clients = self.router.cx.clients.keys();
         turn.events
             .extend(clients.map(|client| (client, Event::Stopping)));
     }

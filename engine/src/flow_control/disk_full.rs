@@ -63,7 +63,7 @@ impl FlowControl {
                     blocked_addresses,
                 });
                 turn.notices.push(Notice::DiskFull(limit));
-                for client in cx.clients.keys() {
+                for client in Vec::from_iter(cx.clients.keys()) {
                     self.block_on_full_disk(cx, client, turn);
                 }
             }

@@ -67,7 +67,7 @@ impl LargeMessages {
 
 fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, Download)> {
     let mut of_body = Vec::new();
-    for (from, client) in cx.clients.sorted() {
+    for (from, client) in cx.clients.iter() {
         let downloads = client.downloads.iter();
         let reading = downloads.filter(|(_, download)| download.body.id == body);
         of_body.extend(reading.map(|(id, download)| (from, *id, *download)));

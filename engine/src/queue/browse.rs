@@ -163,7 +163,7 @@ impl Queue {
                     return BrowseEnd::BudgetSpent;
                 }
                 (portion, *budget) = (portion - 1, *budget - 1);
-                let entry = self.entries.get(&id).expect("ready ids have entries");
+                let entry = self.entries.get(id).expect("ready ids have entries");
                 if browser.examine(&entry.message, entry.origin, key.0, wall) {
                     events.push(browser.deliver(key, entry.message.clone()));
                 }
@@ -187,7 +187,7 @@ impl Queue {
             if !browser.credit.is_left() {
                 return false;
             }
-            let entry = self.entries.get(id);
+            let entry = self.entries.get(*id);
             let is_due = |entry: &&Entry| entry.place == Place::Held && entry.scheduled <= wall;
             if let Some(entry) = entry.filter(is_due)
                 && browser.examine(&entry.message, entry.origin, key.0, wall)

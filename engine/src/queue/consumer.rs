@@ -15,6 +15,7 @@ use super::Queue;
 use super::page_cursor::Place;
 use crate::address::ledger::Ledger;
 
+use crate::capacity::release_capacity;
 pub use crate::consumer_key::ConsumerKey;
 
 /// The messages of settled deliveries; usually one.
@@ -159,7 +160,7 @@ impl Queue {
             return;
         };
         let given = consumer.unsettled.message(delivery);
-        if let Some(entry) = given.and_then(|id| self.entries.get(&id)) {
+        if let Some(entry) = given.and_then(|id| self.entries.get(id)) {
             consumer.decline(&entry.message);
             self.scanning.insert(key);
         }
@@ -288,6 +289,7 @@ impl Unsettled {
         if self.slots.len() > Self::LONG && self.slots.len() > 2 * self.open {
             self.slots.retain(|(_, message)| message.is_some());
         }
+        release_capacity(&mut self.slots);
         settled
     }
 

@@ -111,7 +111,7 @@ impl Queue {
         if stays {
             self.scan_past(key, id);
         }
-        let entry = self.entries.get_mut(&id).expect("ready ids have entries");
+        let entry = self.entries.get_mut(id).expect("ready ids have entries");
         let consumer = self
             .consumers
             .get_mut(&key)
@@ -187,7 +187,7 @@ impl Queue {
             Settling::BySending => return Terms::BySending,
             Settling::ByPacket(most) => most,
         };
-        let entry = &self.entries[&id];
+        let entry = &self.entries[id];
         let (qos, place) = (most.min(qos_of(&entry.message)), entry.paged);
         if qos == Qos::AtMostOnce {
             return Terms::BySending;

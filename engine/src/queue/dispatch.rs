@@ -84,7 +84,7 @@ impl Queue {
                 dispatched.unfinished = budget == 0;
                 return;
             };
-            let entry = self.entries.get(&id).expect("ready ids have entries");
+            let entry = self.entries.get(id).expect("ready ids have entries");
             // [MQTT-4.3.3-7] A message that the client may already have does not expire for it.
             let was_sent = |of: &Consumer| {
                 let owner = sessions.owner_of(self.record.id, id);
@@ -106,7 +106,7 @@ impl Queue {
         if !consumer.takes_all() || self.is_scanned_by_all() {
             self.scanning.insert(key);
         }
-        self.consumers.insert(key, consumer);
+        self.consumers.insert(key, Box::new(consumer));
         self.consumer_changed(key);
     }
 
@@ -114,23 +114,27 @@ impl Queue {
     pub(crate) fn remove_consumer(&mut self, key: ConsumerKey) -> Option<Consumer> {
         let consumer = self.consumers.remove(&key)?;
         self.scanning.remove(&key);
-        self.cursor.ahead.leave(key);
+        if !self.cursor.ahead.is_empty() {
+            self.cursor.ahead.leave(key);
+        }
         self.set_available(key, consumer.priority, false);
         if self.exclusive == Some(key) {
             self.choose_exclusive();
         }
         self.free_groups(key);
         if self.consumers.is_empty() {
+            self.clear_consumers();
             self.delay_after_last_consumer();
         }
-        Some(consumer)
+        Some(*consumer)
     }
 
-    /// Removes all consumers of a deleted queue, without settling their deliveries.
+    /// Removes all consumers without settling their deliveries, and frees the maps' nodes, which outlast the last removal.
     pub(crate) fn clear_consumers(&mut self) {
         self.consumers.clear();
         self.available.clear();
         self.scanning.clear();
+        self.scanned_max = None;
     }
 
     /// Whether a consumer could take a delivery and no message is ready.
@@ -250,7 +254,8 @@ impl Queue {
             consumer.scanned = scan.scanned;
             consumer.returned = scan.returned;
         }
-        for (max, scanned) in self.scanned_max.iter_mut().zip(scan.scanned) {
+        let scanned_max = self.scanned_max.get_or_insert_default();
+        for (max, scanned) in scanned_max.iter_mut().zip(scan.scanned) {
             *max = scanned.max(*max);
         }
         if let Some(groups) = &mut self.groups {
@@ -279,7 +284,7 @@ impl Queue {
             let before = before.unwrap_or(MessageId(u64::MAX));
             let unseen = self.ready.after(level, *scanned);
             for id in unseen.take_while(|id| *id < before) {
-                let entry = self.entries.get(&id).expect("ready ids have entries");
+                let entry = self.entries.get(id).expect("ready ids have entries");
                 let takes = *budget > 0 && consumer.takes(&entry.message, entry.origin, key.0);
                 if *budget == 0 || takes && self.has_group(key, entry) {
                     found = Some(id);
@@ -303,7 +308,7 @@ impl Queue {
     fn returned_to(&self, key: ConsumerKey, rank: u8, scan: &mut Scan) -> Option<MessageId> {
         let of_rank = (rank, MessageId(0))..=(rank, MessageId(u64::MAX));
         while let Some(&(_, id)) = scan.returned.range(of_rank.clone()).next() {
-            let entry = self.entries.get(&id).filter(|entry| is_deliverable(entry));
+            let entry = self.entries.get(id).filter(|entry| is_deliverable(entry));
             if entry.is_some_and(|entry| self.has_group(key, entry)) {
                 return Some(id);
             }
@@ -316,7 +321,7 @@ impl Queue {
     /// Offers a message that has become ready to the consumers whose scan has passed it.
     pub(super) fn offer_to_scanners(&mut self, id: MessageId, priority: u8) {
         let level = usize::from(priority.min(9));
-        if id > self.scanned_max[level] {
+        if self.scanned_max.as_ref().is_none_or(|max| id > max[level]) {
             return;
         }
         let mut past = Vec::new();
@@ -331,7 +336,7 @@ impl Queue {
 
     /// Adds a message that a consumer's scan will not reach to its `returned`, if the consumer accepts it.
     pub(super) fn offer(&mut self, key: ConsumerKey, id: MessageId) {
-        let Some(entry) = self.entries.get(&id) else {
+        let Some(entry) = self.entries.get(id) else {
             return;
         };
         let scans = self.is_scanned_by_all();
@@ -349,7 +354,7 @@ impl Queue {
             let entries = &self.entries;
             consumer
                 .returned
-                .retain(|(_, id)| entries.get(id).is_some_and(is_deliverable));
+                .retain(|(_, id)| entries.get(*id).is_some_and(is_deliverable));
         }
     }
 }

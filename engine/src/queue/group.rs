@@ -144,15 +144,14 @@ impl Queue {
         owner.is_none_or(|owner| {
             // An owner that does not accept the message does not keep it from other consumers.
             let other = self.consumers.get(&owner);
-            let takes = |it: &super::Consumer| it.takes(&entry.message, entry.origin, owner.0);
-            owner == key || !other.is_some_and(takes)
+            owner == key || !other.is_some_and(|it| it.takes(&entry.message, entry.origin, owner.0))
         })
     }
 
     /// Assigns the message's group to the consumer, or the whole queue if it is exclusive. Returns a copy of the
     /// message with `group-first-key` if that is set and the assignment is new.
     pub(super) fn take_group(&mut self, key: ConsumerKey, id: MessageId) -> Option<Arc<Message>> {
-        let message = self.entries.get(&id)?.message.clone();
+        let message = self.entries.get(id)?.message.clone();
         if self.options.exclusive {
             let is_first = self.exclusive.replace(key).is_none();
             return is_first.then(|| self.marked(&message)).flatten();

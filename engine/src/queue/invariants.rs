@@ -14,7 +14,7 @@ impl Queue {
         assert!(
             ready
                 .iter()
-                .all(|id| self.entries[id].place == Place::Ready),
+                .all(|id| self.entries[*id].place == Place::Ready),
             "{}: ready without place",
             self.name()
         );
@@ -30,15 +30,15 @@ impl Queue {
             self.name()
         );
         self.check_tallies();
-        let sizes = ready.iter().map(|id| self.entries[id].message.size());
+        let sizes = ready.iter().map(|id| self.entries[*id].message.size());
         assert_eq!(
             self.ready_bytes,
             sizes.sum::<u64>(),
             "{}: ready bytes",
             self.name()
         );
-        for (id, entry) in &self.entries {
-            let scheduled = self.scheduled.contains(&(entry.scheduled, *id));
+        for (id, entry) in self.entries.iter() {
+            let scheduled = self.scheduled.contains(&(entry.scheduled, id));
             assert_eq!(
                 scheduled,
                 entry.place == Place::Scheduled,
@@ -53,7 +53,8 @@ impl Queue {
                 "{}: an available consumer is not indexed",
                 self.name()
             );
-            let scanned = consumer.scanned.iter().zip(&self.scanned_max);
+            let scanned_max = self.scanned_max.as_deref().copied().unwrap_or_default();
+            let scanned = consumer.scanned.iter().zip(&scanned_max);
             assert!(
                 scanned.into_iter().all(|(one, max)| one <= max),
                 "{}: a consumer has scanned past scanned_max",

@@ -43,7 +43,7 @@ impl Queue {
     /// Records a message that has become ready. It replaces the previous one, unless it was itself replaced in the
     /// meantime.
     pub(super) fn track_value(&mut self, id: MessageId) {
-        let Some(entry) = self.entries.get(&id) else {
+        let Some(entry) = self.entries.get(id) else {
             return;
         };
         let message = entry.message.clone();
@@ -89,7 +89,7 @@ impl Queue {
             return;
         };
         for id in std::mem::take(&mut values.replaced) {
-            match self.entries.get(&id).map(|entry| entry.place) {
+            match self.entries.get(id).map(|entry| entry.place) {
                 Some(Place::Delivering) => {
                     values.delivering.insert(id);
                 }

@@ -32,19 +32,20 @@ use std::sync::Arc;
 
 use hind_model::address::queue_options;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{AddressId, ConnectionId, MessageId, MessageMap, PageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
 use crate::client_session::ClientSessions;
 use crate::consumer_key::ConsumerKey;
+use crate::id_map::IdMap;
 use crate::storage::record::{PagePlace, QueueRecord};
 use browse::Browser;
 use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
 use group::Groups;
 use last_value::LastValues;
-use page_cursor::PageCursor;
+use page_cursor::LazyCursor;
 use pause::Pauses;
 use ready::Ready;
 use slow_consumer::LastCheck;
@@ -132,7 +133,7 @@ pub struct Queue {
     /// When the queue's timer for scheduled messages fires, ms since 1970.
     pub(crate) alarm: Option<u64>,
     /// The read position in the address's pages.
-    pub cursor: PageCursor,
+    pub cursor: LazyCursor,
     pub(crate) pauses: Pauses,
     dispatch_delay: DispatchDelay,
     /// The consumer that receives all messages.
@@ -142,7 +143,8 @@ pub struct Queue {
     /// The length that a ring queue may keep: its length when it was last trimmed.
     ring_len: usize,
     last_slow_check: Option<LastCheck>,
-    pub(crate) consumers: BTreeMap<ConsumerKey, Consumer>,
+    /// Boxed, because most queues have one and a node of the map has space for eleven.
+    pub(crate) consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
     /// The number of termini whose links are attached or may resume.
     pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
@@ -152,10 +154,10 @@ pub struct Queue {
     /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
     /// queue.
     scanning: BTreeSet<ConsumerKey>,
-    /// Per priority level: no consumer has scanned past this id.
-    scanned_max: [MessageId; 10],
+    /// Per priority level: no consumer has scanned past this id. `None` until a consumer scans.
+    scanned_max: Option<Box<[MessageId; 10]>>,
     last_served: Option<ConsumerKey>,
-    entries: MessageMap<Entry>,
+    entries: IdMap<MessageId, Entry>,
     ready: Ready,
     /// Scheduled messages, collected during replay.
     scheduled_in_replay: Vec<MessageId>,
@@ -193,7 +195,7 @@ impl Queue {
             excludes: None,
             counters: Counters::default(),
             alarm: None,
-            cursor: PageCursor::default(),
+            cursor: LazyCursor::default(),
             pauses: Pauses::default(),
             dispatch_delay: DispatchDelay::default(),
             exclusive: None,
@@ -206,9 +208,9 @@ impl Queue {
             browsers: BTreeMap::new(),
             available: BTreeMap::new(),
             scanning: BTreeSet::new(),
-            scanned_max: Default::default(),
+            scanned_max: None,
             last_served: None,
-            entries: MessageMap::default(),
+            entries: IdMap::default(),
             ready: Ready::default(),
             scheduled_in_replay: Vec::new(),
             expiring: BTreeSet::new(),
@@ -273,7 +275,7 @@ impl Queue {
 
     /// Makes a message ready for all consumers.
     fn make_ready(&mut self, id: MessageId) {
-        let Some(entry) = self.entries.get_mut(&id) else {
+        let Some(entry) = self.entries.get_mut(id) else {
             return;
         };
         let is_from_page = entry.paged.is_some() && entry.scheduled == 0;
@@ -347,30 +349,28 @@ impl Queue {
 
     /// The entry of a message.
     pub fn entry(&self, id: MessageId) -> Option<&Entry> {
-        self.entries.get(&id)
+        self.entries.get(id)
     }
 
     pub(crate) fn entry_mut(&mut self, id: MessageId) -> Option<&mut Entry> {
-        self.entries.get_mut(&id)
+        self.entries.get_mut(id)
     }
 
-    /// Every message on it, in no order.
+    /// Every message on it, oldest first.
     pub fn entries(&self) -> impl Iterator<Item = (MessageId, &Entry)> {
-        self.entries.iter().map(|(id, entry)| (*id, entry))
+        self.entries.iter()
     }
 
-    /// Every message on it, oldest first. For scans and tests, not for the turn: it sorts.
+    /// [`Queue::entries`] as a list.
     pub fn sorted(&self) -> Vec<(MessageId, &Entry)> {
-        let mut all: Vec<_> = self.entries().collect();
-        all.sort_unstable_by_key(|(id, _)| *id);
-        all
+        self.entries().collect()
     }
 
     /// Adds a message in the held state. Returns `false` if it was present: then only its delivery count and scheduled
     /// time are replaced.
     pub(crate) fn put(&mut self, message: Arc<Message>, attempts: u32, scheduled: u64) -> bool {
         let id = message.id;
-        if let Some(entry) = self.entries.get_mut(&id) {
+        if let Some(entry) = self.entries.get_mut(id) {
             entry.attempts = attempts;
             entry.scheduled = scheduled;
             return false;
@@ -398,7 +398,7 @@ impl Queue {
 
     /// Removes a message from the queue.
     pub(crate) fn take(&mut self, id: MessageId) -> Option<Entry> {
-        let entry = self.entries.remove(&id)?;
+        let entry = self.entries.remove(id)?;
         if self.values.is_some() {
             self.forget_value(&entry.message);
         }
@@ -417,7 +417,7 @@ impl Queue {
 
     /// Makes a held or scheduled message ready, or schedules it and returns its delivery time.
     pub(crate) fn release(&mut self, id: MessageId, wall: u64) -> Option<u64> {
-        let entry = self.entries.get_mut(&id)?;
+        let entry = self.entries.get_mut(id)?;
         if matches!(entry.place, Place::Ready | Place::Ahead | Place::Delivering) {
             return None;
         }
@@ -456,7 +456,7 @@ impl Queue {
 
     /// Withdraws a message from delivery until [`Queue::release`].
     pub(crate) fn hold(&mut self, id: MessageId) {
-        if let Some(entry) = self.entries.get_mut(&id) {
+        if let Some(entry) = self.entries.get_mut(id) {
             let place = std::mem::replace(&mut entry.place, Place::Held);
             let (message, scheduled) = (entry.message.clone(), entry.scheduled);
             self.leave_place(place, &message, scheduled);
@@ -489,7 +489,7 @@ impl Queue {
     ) -> Vec<MessageId> {
         let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
         let idle = due.filter(|(_, id)| {
-            let entry = self.entries.get(id);
+            let entry = self.entries.get(*id);
             entry.is_some_and(|entry| entry.place != Place::Delivering)
                 && !sessions.is_away(self.id(), *id)
         });

@@ -20,7 +20,7 @@ impl Queue {
 
     /// Moves a consumer's scan past a message that it has received and that stays on the queue.
     pub(super) fn scan_past(&mut self, key: ConsumerKey, id: MessageId) {
-        let Some(entry) = self.entries.get(&id) else {
+        let Some(entry) = self.entries.get(id) else {
             return;
         };
         let priority = entry.message.priority.min(9);
@@ -29,14 +29,15 @@ impl Queue {
             consumer.returned.remove(&(9 - priority, id));
             consumer.scanned[level] = id.max(consumer.scanned[level]);
         }
-        self.scanned_max[level] = id.max(self.scanned_max[level]);
+        let scanned_max = self.scanned_max.get_or_insert_default();
+        scanned_max[level] = id.max(scanned_max[level]);
     }
 
     /// The settled messages that the outcome applies to.
     pub(crate) fn taken_of(&self, mut settled: Settled, outcome: Outcome) -> Settled {
         if self.options.non_destructive && outcome != Outcome::Rejected {
             let is_taken = |id: &MessageId| {
-                let entry = self.entries.get(id);
+                let entry = self.entries.get(*id);
                 entry.is_some_and(|entry| entry.place == Place::Delivering)
             };
             settled.retain(|id| is_taken(id));
@@ -52,7 +53,7 @@ impl Queue {
             let least = consumers.map(|consumer| consumer.scanned[level]).min();
             let ready = self.ready.after(level, MessageId(0));
             let passed = ready.take_while(|id| all || Some(*id) <= least);
-            left.extend(passed.filter(|id| self.entries[id].paged.is_some()));
+            left.extend(passed.filter(|id| self.entries[*id].paged.is_some()));
         }
         let is_offered = |id: &MessageId| {
             let mut consumers = self.consumers.values();

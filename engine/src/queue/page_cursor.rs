@@ -2,6 +2,8 @@
 //! How far a queue has read in the pages of its address.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
+use std::sync::LazyLock;
 
 use hind_model::id::{ConnectionId, MessageId, PageId};
 use hind_model::message::Message;
@@ -75,6 +77,25 @@ pub struct PageCursor {
     pub(crate) at_least: u64,
 }
 
+/// A [`PageCursor`] that takes memory only once it is changed. Most queues never read a page.
+#[derive(Debug, Default)]
+pub struct LazyCursor(Option<Box<PageCursor>>);
+
+impl Deref for LazyCursor {
+    type Target = PageCursor;
+
+    fn deref(&self) -> &PageCursor {
+        static UNUSED: LazyLock<PageCursor> = LazyLock::new(PageCursor::default);
+        self.0.as_deref().unwrap_or_else(|| &UNUSED)
+    }
+}
+
+impl DerefMut for LazyCursor {
+    fn deref_mut(&mut self) -> &mut PageCursor {
+        self.0.get_or_insert_default()
+    }
+}
+
 impl PageCursor {
     /// When the earliest message left in a page is due, ms since 1970. `None` while a read is in progress or waiting,
     /// because depaging then continues without a timer.
@@ -113,7 +134,7 @@ impl Queue {
         place: PagePlace,
         ahead: Option<ConsumerKey>,
     ) -> Option<u64> {
-        let entry = self.entries.get_mut(&id)?;
+        let entry = self.entries.get_mut(id)?;
         if entry.paged.replace(place).is_some() {
             return None;
         }

@@ -11,11 +11,12 @@ impl Queue {
     pub(crate) fn delivering(&self) -> Vec<(MessageId, Option<PagePlace>)> {
         let all = self.entries.iter();
         let delivering = all.filter(|(_, entry)| entry.place == Place::Delivering);
-        delivering.map(|(id, entry)| (*id, entry.paged)).collect()
+        let count = usize::try_from(self.delivering.all.messages).unwrap_or(usize::MAX);
+        let delivering = delivering.take(count);
+        delivering.map(|(id, entry)| (id, entry.paged)).collect()
     }
 
-    /// The next messages to purge: not delivering, and with an id of at most `up_to`. Returns at most `limit`, except
-    /// in the last batch, which has all that are held or read ahead.
+    /// At most `limit` messages to purge next: not delivering, and with an id of at most `up_to`.
     pub(crate) fn to_purge(&self, up_to: MessageId, limit: usize) -> Vec<MessageId> {
         let levels = (0..10).flat_map(|level| {
             let ready = self.ready.after(level, MessageId(0));
@@ -29,10 +30,8 @@ impl Queue {
             return listed;
         }
         let idle = |entry: &super::Entry| matches!(entry.place, Place::Held | Place::Ahead);
-        let rest = self.entries.iter();
-        let rest = rest.filter(|(id, entry)| **id <= up_to && idle(entry));
-        let mut rest: Vec<MessageId> = rest.map(|(id, _)| *id).collect();
-        rest.sort_unstable();
-        rest
+        let old = self.entries.iter().take_while(|(id, _)| *id <= up_to);
+        let rest = old.filter(|(_, entry)| idle(entry));
+        rest.map(|(id, _)| id).take(limit).collect()
     }
 }

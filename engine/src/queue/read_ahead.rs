@@ -151,9 +151,10 @@ impl ReadAhead {
 impl Queue {
     /// Advances the page cursor, and makes the messages that it passes ready for all consumers.
     pub(crate) fn read_up_to(&mut self, to: InPage) {
-        self.cursor.next = self.cursor.next.max(to);
-        for id in self.cursor.ahead.take_before(self.cursor.next) {
-            let entry = self.entries.get(&id);
+        let next = self.cursor.next.max(to);
+        self.cursor.next = next;
+        for id in self.cursor.ahead.take_before(next) {
+            let entry = self.entries.get(id);
             if entry.is_some_and(|entry| entry.place == Place::Ahead) {
                 self.make_ready(id);
             }
@@ -205,7 +206,7 @@ impl Queue {
     pub(super) fn check_ahead(&self) {
         let next = (self.cursor.next.page, self.cursor.next.index);
         let mut sum = Ledger::default();
-        for (id, entry) in &self.entries {
+        for (id, entry) in self.entries.iter() {
             let place = entry.paged.filter(|it| self.cursor.ahead.contains(*it));
             let Some(place) = place else {
                 assert_ne!(

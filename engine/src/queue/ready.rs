@@ -1,116 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The messages that are ready for delivery: ten priority levels, each ordered oldest first.
 
-use std::collections::{BTreeSet, VecDeque};
-
 use hind_model::id::MessageId;
+
+use crate::id_map::IdMap;
 
 /// The ids of the messages ready for delivery.
 ///
-/// *Invariants*: an id is in at most one level, once; `len` counts what is in all of them; there is nothing above `top`.
+/// *Invariants*: `levels` descend by priority; `len` counts the ids of all of them.
 #[derive(Debug, Default)]
 pub struct Ready {
-    levels: [Level; 10],
+    /// Only the priorities that the queue has seen, which is usually one.
+    levels: Vec<Level>,
     len: usize,
-    top: usize,
 }
 
-/// One priority level. Messages that arrive in order go to a deque and returned ones to a tree, so that neither removal
-/// from the middle nor many returns shift the deque.
-///
-/// *Invariants*: `fresh` ascends and its front is not a tombstone; `gone` counts its tombstones, which are at most half
-/// of a long deque; no id is in both `fresh` and `returned`.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Level {
-    fresh: VecDeque<Slot>,
-    gone: usize,
-    returned: BTreeSet<MessageId>,
-}
-
-/// An id in the deque, with the top bit set if it is a tombstone. Ids stay below 2^63, because clients see them as
-/// signed numbers.
-#[derive(Clone, Copy, Debug)]
-struct Slot(u64);
-
-impl Slot {
-    const GONE: u64 = 1 << 63;
-
-    fn id(self) -> MessageId {
-        MessageId(self.0 & !Self::GONE)
-    }
-
-    fn is_there(self) -> bool {
-        self.0 & Self::GONE == 0
-    }
-}
-
-impl Level {
-    /// The length above which tombstones are cleared out.
-    const LONG: usize = 64;
-
-    fn is_empty(&self) -> bool {
-        self.fresh.is_empty() && self.returned.is_empty()
-    }
-
-    fn place(&self, id: MessageId) -> Option<usize> {
-        let place = self
-            .fresh
-            .binary_search_by_key(&id, |slot| slot.id())
-            .ok()?;
-        self.fresh[place].is_there().then_some(place)
-    }
-
-    fn insert(&mut self, id: MessageId) {
-        if self.fresh.back().is_none_or(|last| last.id() < id) {
-            self.fresh.push_back(Slot(id.0));
-            return;
-        }
-        let known = self.place(id).is_some() || !self.returned.insert(id);
-        assert!(!known, "message {id} is ready twice");
-    }
-
-    fn remove(&mut self, id: MessageId) -> bool {
-        if self.fresh.front().is_some_and(|first| first.id() == id) {
-            self.fresh.pop_front();
-        } else if let Some(place) = self.place(id) {
-            self.fresh[place].0 |= Slot::GONE;
-            self.gone += 1;
-        } else {
-            return self.returned.remove(&id);
-        }
-        while self.fresh.front().is_some_and(|first| !first.is_there()) {
-            self.fresh.pop_front();
-            self.gone -= 1;
-        }
-        if self.fresh.len() > Self::LONG && self.gone > self.fresh.len() / 2 {
-            self.fresh.retain(|slot| slot.is_there());
-            self.gone = 0;
-        }
-        true
-    }
-
-    fn first(&self) -> Option<MessageId> {
-        let fresh = self.fresh.front().map(|slot| slot.id());
-        let returned = self.returned.first().copied();
-        fresh.into_iter().chain(returned).min()
-    }
-
-    fn after(&self, after: MessageId) -> impl Iterator<Item = MessageId> + '_ {
-        let start = if self.fresh.front().is_none_or(|first| first.id() > after) {
-            0
-        } else {
-            self.fresh.partition_point(|slot| slot.id() <= after)
-        };
-        let fresh = self.fresh.range(start..).filter(|slot| slot.is_there());
-        let mut fresh = fresh.map(|slot| slot.id()).peekable();
-        let from = MessageId(after.0.saturating_add(1));
-        let mut returned = self.returned.range(from..).copied().peekable();
-        std::iter::from_fn(move || match (fresh.peek(), returned.peek()) {
-            (Some(one), Some(other)) if other < one => returned.next(),
-            (Some(_), _) => fresh.next(),
-            (None, _) => returned.next(),
-        })
-    }
+    priority: u8,
+    ids: IdMap<MessageId, ()>,
 }
 
 impl Ready {
@@ -129,41 +37,50 @@ impl Ready {
     /// # Panics
     /// If the message is ready already.
     pub fn insert(&mut self, priority: u8, id: MessageId) {
-        let level = usize::from(priority.min(9));
-        self.levels[level].insert(id);
+        let priority = priority.min(9);
+        let at = self.levels.partition_point(|it| it.priority > priority);
+        if self.levels.get(at).is_none_or(|it| it.priority != priority) {
+            let ids = IdMap::default();
+            self.levels.reserve_exact(1);
+            self.levels.insert(at, Level { priority, ids });
+        }
+        let is_new = self.levels[at].ids.insert(id, ()).is_none();
+        assert!(is_new, "message {id} is ready twice");
         self.len += 1;
-        self.top = self.top.max(level);
     }
 
     /// Removes a message, and returns whether it was present.
     pub fn remove(&mut self, priority: u8, id: MessageId) -> bool {
-        let found = self.levels[usize::from(priority.min(9))].remove(id);
+        let mut levels = self.levels.iter_mut();
+        let level = levels.find(|level| level.priority == priority.min(9));
+        let found = level.is_some_and(|level| level.ids.remove(id).is_some());
         self.len -= usize::from(found);
-        while self.top > 0 && self.levels[self.top].is_empty() {
-            self.top -= 1;
-        }
         found
     }
 
     /// The next message: the oldest of the highest level.
     pub fn first(&self) -> Option<MessageId> {
-        self.levels[self.top].first()
+        self.levels.iter().find_map(|it| Some(it.ids.first()?.0))
     }
 
     /// Ids of one level above `after`, ascending.
     pub fn after(&self, priority: usize, after: MessageId) -> impl Iterator<Item = MessageId> + '_ {
-        self.levels[priority].after(after)
+        let mut levels = self.levels.iter();
+        let level = levels.find(|level| usize::from(level.priority) == priority);
+        let ids = level.into_iter().flat_map(move |it| it.ids.after(after));
+        ids.map(|(id, ())| id)
     }
 
     /// Every id, highest level first.
     pub fn iter(&self) -> impl Iterator<Item = MessageId> + '_ {
-        let levels = self.levels.iter().rev();
-        levels.flat_map(|level| level.after(MessageId(0)))
+        self.levels.iter().flat_map(|level| level.ids.keys())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
@@ -211,6 +128,5 @@ mod tests {
             assert_eq!(after, expected.range(MessageId(id.0 + 1)..).next().copied());
         }
         assert!(ready.iter().eq(expected.iter().copied()));
-        assert!(ready.levels[4].fresh.len() <= 2 * expected.len() + Level::LONG);
     }
 }

@@ -9,7 +9,7 @@ use super::{Place, Queue};
 impl Queue {
     /// Makes a message ready after one of its records was applied, unless it is scheduled.
     pub(crate) fn ready_in_replay(&mut self, id: MessageId) {
-        let Some(entry) = self.entries.get_mut(&id) else {
+        let Some(entry) = self.entries.get_mut(id) else {
             return;
         };
         match (entry.place, entry.scheduled) {
@@ -37,12 +37,12 @@ impl Queue {
         }
         let released = self.ready.len() as u64 + self.delivering.all.messages;
         let is_held = |id: &MessageId| {
-            let entry = self.entries.get(id);
+            let entry = self.entries.get(*id);
             entry.is_some_and(|entry| entry.place == Place::Held)
         };
         let mut held: Vec<MessageId> = match released == self.held.all.messages {
             true => Vec::new(),
-            false if anew => self.entries.keys().copied().filter(is_held).collect(),
+            false if anew => self.entries.keys().filter(is_held).collect(),
             false => scheduled_in_replay.into_iter().filter(is_held).collect(),
         };
         held.sort_unstable();

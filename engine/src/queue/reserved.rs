@@ -39,7 +39,7 @@ impl Queue {
     /// Reserves a message for a disconnected client that may already have it. No other consumer receives it.
     pub(crate) fn reserve(&mut self, id: MessageId) {
         self.hold(id);
-        if let Some(entry) = self.entries.get_mut(&id) {
+        if let Some(entry) = self.entries.get_mut(id) {
             entry.place = Place::Delivering;
             self.delivering.add(&entry.message);
             if entry.paged.is_some() {
@@ -50,6 +50,8 @@ impl Queue {
 
     /// Ends the reservation when the client has reconnected.
     pub(crate) fn unreserve(&mut self, id: MessageId) {
-        self.cursor.reserved.remove(id);
+        if self.cursor.reserved.memory.messages > 0 {
+            self.cursor.reserved.remove(id);
+        }
     }
 }

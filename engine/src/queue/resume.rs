@@ -53,7 +53,7 @@ impl Queue {
             && let Some(delivery) = consumer.resumed.pop_front()
         {
             let message = consumer.unsettled.message(delivery);
-            let Some(entry) = message.and_then(|id| self.entries.get(&id)) else {
+            let Some(entry) = message.and_then(|id| self.entries.get(id)) else {
                 consumer.unsettled.settle(Deliveries::One(delivery));
                 continue;
             };

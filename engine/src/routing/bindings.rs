@@ -266,9 +266,7 @@ impl Router {
         let Some(allowed) = self.cx.settings.max_queues.get(&user).copied() else {
             return Ok(());
         };
-        let owned = self.cx.state.queues.iter();
-        let owned = owned.filter(|queue| queue.record.user == user);
-        match owned.take(allowed as usize).count() < allowed as usize {
+        match self.cx.state.queues.count_of(&user) < allowed as usize {
             true => Ok(()),
             false => Err(Refusal::QueueLimit { user, allowed }),
         }

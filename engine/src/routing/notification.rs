@@ -60,7 +60,7 @@ impl Router {
             return;
         };
         let is_new = consumer.is_none();
-        let Some(consumer) = consumer.or_else(|| queue.consumers.get(&(client, id))) else {
+        let Some(consumer) = consumer.or_else(|| Some(queue.consumers.get(&(client, id))?)) else {
             return;
         };
         let mut properties = self.queue_properties(queue);

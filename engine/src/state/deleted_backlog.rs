@@ -12,7 +12,7 @@ const PORTION: usize = 2_048;
 
 impl State {
     /// Takes over a deleted queue and removes the first portion of its messages.
-    pub(crate) fn add_deleted_backlog(&mut self, mut queue: Queue, live: &mut Liveness) {
+    pub(crate) fn add_deleted_backlog(&mut self, mut queue: Box<Queue>, live: &mut Liveness) {
         let id = queue.id();
         queue.clear_consumers();
         self.deleted_queues.insert(id, queue);
@@ -32,7 +32,7 @@ impl State {
         of: Option<AddressId>,
         live: &mut Liveness,
     ) {
-        let deleted_queues = self.deleted_queues.values();
+        let deleted_queues = self.deleted();
         let wanted = deleted_queues.filter(|queue| of.is_none_or(|of| queue.address_id() == of));
         for id in wanted.map(Queue::id).collect::<Vec<_>>() {
             self.clear(id, usize::MAX, live);
@@ -57,6 +57,11 @@ impl State {
         if !queue.is_empty() {
             self.deleted_queues.insert(id, queue);
         }
+    }
+
+    /// The deleted queues that still have messages in memory.
+    pub(super) fn deleted(&self) -> impl Iterator<Item = &Queue> {
+        self.deleted_queues.values().map(|queue| &**queue)
     }
 
     /// Whether messages of deleted queues are still in memory.

@@ -72,12 +72,13 @@ impl State {
         };
         let shared = address.queues.len() > 1;
         if shared {
-            let holders = address.holders.entry(message.id).or_default();
-            *holders += 1;
-            if *holders > 1 {
+            let holders = address.holders.get_or_insert_default();
+            if let Some(holders) = holders.get_mut(message.id) {
+                *holders += 1;
                 self.share(queue, message.id);
                 return;
             }
+            holders.insert(message.id, 1);
         }
         address.memory.add(weight(message));
         address.large_bytes += message.body.in_file();
@@ -119,14 +120,15 @@ impl State {
             return;
         };
         if entry.shared {
-            let Some(holders) = address.holders.get_mut(&message) else {
+            let all = address.holders.get_or_insert_default();
+            let Some(holders) = all.get_mut(message) else {
                 return;
             };
             *holders -= 1;
             if *holders > 0 {
                 return;
             }
-            address.holders.remove(&message);
+            all.remove(message);
         }
         address.memory.subtract(weight(&entry.message));
         address.large_bytes -= entry.message.body.in_file();
@@ -184,7 +186,7 @@ impl State {
         for address in self.addresses.iter() {
             let mut held: BTreeMap<MessageId, Vec<&Entry>> = BTreeMap::new();
             let queues = address.queues.iter().filter_map(|id| self.queues.get(*id));
-            let deleted_queues = self.deleted_queues.values();
+            let deleted_queues = self.deleted();
             let queues = queues
                 .chain(deleted_queues.filter(|queue| queue.address_id() == address.record.id));
             for (id, entry) in queues.flat_map(|queue| queue.entries()) {
@@ -204,7 +206,7 @@ impl State {
         }
         assert_eq!(total, self.memory, "the ledger of all addresses");
         let mut from_pages = Ledger::default();
-        for queue in self.queues.iter().chain(self.deleted_queues.values()) {
+        for queue in self.queues.iter().chain(self.deleted()) {
             from_pages.messages += queue.cursor.in_memory.messages;
             from_pages.bytes += queue.cursor.in_memory.bytes;
         }

@@ -1,15 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Combines the configuration with the settings that operators have created at run time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::address::settings::AddressSettings;
 use hind_model::id::{AddressId, SettingId};
+use hind_model::settings::matches::MatchSet;
 
 use super::State;
 use crate::settings::reload::Reloadable;
 use crate::settings::{Settings, address_json, security_json};
 use crate::storage::Liveness;
 use crate::storage::record::{Key, SettingKind, SettingRecord};
+
+/// One merged value for all addresses that have the same matches.
+#[derive(Debug, Default)]
+pub(super) struct MergedSettings {
+    by_matches: BTreeMap<MatchSet, Arc<AddressSettings>>,
+}
+
+impl MergedSettings {
+    /// The cache starts again at this size. Addresses keep the values that they have.
+    const ENTRIES_MAX: usize = 16_384;
+
+    /// The settings of an address. `settings` must be the same in every call.
+    pub fn of(&mut self, settings: &Settings, address: &str) -> Arc<AddressSettings> {
+        if self.by_matches.len() >= Self::ENTRIES_MAX {
+            self.by_matches.clear();
+        }
+        let name = settings.lookup_name(address);
+        let merged = self
+            .by_matches
+            .entry(settings.address_settings.set_of(&name));
+        Arc::clone(merged.or_insert_with(|| State::settings_of(settings, address)))
+    }
+}
 
 impl State {
     /// Adds or replaces a run-time setting.
@@ -55,9 +81,12 @@ impl State {
     }
 
     fn remerge_address_settings(&mut self, pattern: &str) {
+        self.merged_settings = MergedSettings::default();
         for id in self.addresses_matching(pattern) {
             if let Some(address) = self.addresses.get_mut(id) {
-                address.settings = Self::settings_of(&self.settings, &address.record.name);
+                address.settings = self
+                    .merged_settings
+                    .of(&self.settings, &address.record.name);
             }
         }
     }
@@ -77,9 +106,12 @@ impl State {
         reloaded.apply_to(Arc::make_mut(&mut self.configured));
         self.settings = Arc::clone(&self.configured);
         self.apply_overrides();
+        self.merged_settings = MergedSettings::default();
         for id in self.addresses.ids() {
             if let Some(address) = self.addresses.get_mut(id) {
-                address.settings = Self::settings_of(&self.settings, &address.record.name);
+                address.settings = self
+                    .merged_settings
+                    .of(&self.settings, &address.record.name);
             }
         }
     }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Resumable search of the address tree, for patterns that may match all of it.
 
-use std::ops::Bound;
-
 use hind_model::address::name::Word;
 
 use super::{AddressTree, NodeId, Positions, ROOT, after_word, with_skipped_any};
@@ -80,13 +78,13 @@ impl<T> AddressTree<T> {
         for word in after.iter().flat_map(|cursor| &cursor.0) {
             let last = steps.last_mut().expect("begins with the root");
             last.after = Some(word);
-            let Some(child) = self.node(last.at).literal.get(word) else {
+            let Some((_, child)) = self.node(last.at).literal.get(word) else {
                 break;
             };
             let positions = after_word(words, &last.positions, word);
             path.push(word);
             steps.push(Step {
-                at: *child,
+                at: child,
                 positions,
                 after: None,
             });
@@ -110,23 +108,20 @@ impl<T> AddressTree<T> {
     /// The next child that may be on the way to a match.
     fn next_child<'t>(&'t self, step: &Step<'t>, words: &[Word<'_>]) -> Option<(&'t str, NodeId)> {
         let node = self.node(step.at);
-        let from = step.after.map_or(Bound::Unbounded, Bound::Excluded);
         let expected = step.positions.iter();
         let expected = expected.filter_map(|position| words.get(*position as usize));
         let mut named: Option<&str> = None;
         for word in expected {
             let Word::Literal(word) = word else {
-                let children = node.literal.range::<str, _>((from, Bound::Unbounded));
-                return children.map(|(word, child)| (&**word, *child)).next();
+                return node.literal.next(step.after);
             };
             let is_behind = step.after.is_none_or(|after| *word > after);
             let is_first = named.is_none_or(|first| *word < first);
-            if is_behind && is_first && node.literal.contains_key(*word) {
+            if is_behind && is_first && node.literal.get(word).is_some() {
                 named = Some(word);
             }
         }
-        let (word, child) = node.literal.get_key_value(named?)?;
-        Some((word, *child))
+        node.literal.get(named?)
     }
 }
 

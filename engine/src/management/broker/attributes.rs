@@ -93,9 +93,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("isPersistIDCache", |of| {
         of.cx.settings.persist_id_cache.into()
     }),
-    get("getQueueCount", |of| {
-        of.cx.state.queues.iter().count().into()
-    }),
+    get("getQueueCount", |of| of.cx.state.queues.count().into()),
     get("getQueueNames", |of| {
         let queues = of.cx.state.queues.iter();
         queues.map(Queue::name).collect::<Vec<_>>().into()
@@ -122,7 +120,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         sum(of, |queue| queue.consumers.len() as u64)
     }),
     get("getTotalMessageCount", |of| {
-        let queues = of.cx.state.queues.iter();
+        let queues = of.cx.state.queues.by_id();
         let counts = queues.map(|queue| of.cx.state.message_count(queue.id()));
         counts.sum::<u64>().into()
     }),
@@ -151,7 +149,7 @@ const fn get(getter: &'static str, read: fn(Look<'_, ()>) -> Json) -> Attribute<
 }
 
 fn sum(of: Look<'_, ()>, count: fn(&Queue) -> u64) -> Json {
-    of.cx.state.queues.iter().map(count).sum::<u64>().into()
+    of.cx.state.queues.by_id().map(count).sum::<u64>().into()
 }
 
 fn millis(duration: Duration) -> Json {

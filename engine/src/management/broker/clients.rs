@@ -47,7 +47,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("listConnectionIDs", &[], |call, (), _| {
         let ids = call.router.cx.clients.keys();
-        let ids = ids.iter().map(ConnectionId::to_string);
+        let ids = ids.map(|id| id.to_string());
         Ok(ids.collect::<Vec<_>>().into())
     }),
     operation("listSessions", &[Text], |call, (), with| {
@@ -169,7 +169,7 @@ impl Call<'_, '_> {
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
-        let clients = self.router.cx.clients.sorted().into_iter();
+        let clients = self.router.cx.clients.iter();
         let addresses = clients.map(|(_, client)| client.facts.remote());
         addresses.filter(|it| it.contains(containing)).collect()
     }

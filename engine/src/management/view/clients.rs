@@ -238,7 +238,7 @@ const fn column<T>(name: &'static str, shown: Shown, value: fn(Look<'_, T>) -> J
 
 /// All connections.
 pub(in crate::management) fn connection_rows(cx: &Context) -> impl Iterator<Item = ConnectionRow> {
-    cx.clients.sorted().into_iter().map(|(id, client)| {
+    cx.clients.iter().map(|(id, client)| {
         let sessions = client.sessions.values();
         let users: BTreeSet<&str> = sessions.clone().map(|it| &*it.identity.user).collect();
         let mut client_ids = sessions.filter_map(|session| session.client_id.clone());

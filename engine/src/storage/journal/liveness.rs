@@ -108,6 +108,9 @@ impl Liveness {
                 .back()
                 .is_none_or(|last| last.segment < segment)
         );
+        if let Some(last) = self.segments.back_mut() {
+            last.keys.shrink_to_fit();
+        }
         self.total_bytes += file_size;
         self.segments.push_back(Usage {
             segment,

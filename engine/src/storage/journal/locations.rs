@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use hind_model::id::MessageMap;
+use hind_model::id::MessageId;
 
 use super::head::generation;
+use crate::id_map::IdMap;
 use crate::storage::record::Key;
 use crate::storage::request::Segment;
 
@@ -21,7 +22,7 @@ pub(super) struct Location {
 /// *Invariants*: all locations are within 2³² segments below `newest`, so the low 32 bits identify a segment.
 #[derive(Debug, Default)]
 pub(super) struct Locations {
-    messages: MessageMap<Packed>,
+    messages: IdMap<MessageId, Packed>,
     others: BTreeMap<Key, Packed>,
     newest: Segment,
 }
@@ -39,7 +40,7 @@ impl Locations {
 
     pub fn get(&self, key: Key) -> Option<Location> {
         let packed = match key {
-            Key::Message(id) => self.messages.get(&id),
+            Key::Message(id) => self.messages.get(id),
             key => self.others.get(&key),
         };
         packed.map(|packed| self.unpack(*packed))
@@ -62,7 +63,7 @@ impl Locations {
 
     pub fn remove(&mut self, key: Key) -> Option<Location> {
         let packed = match key {
-            Key::Message(id) => self.messages.remove(&id),
+            Key::Message(id) => self.messages.remove(id),
             key => self.others.remove(&key),
         };
         packed.map(|packed| self.unpack(packed))
@@ -79,8 +80,6 @@ impl Locations {
 
 #[cfg(test)]
 mod tests {
-    use hind_model::id::MessageId;
-
     use super::*;
 
     #[test]

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's queues, indexed by id, name and user.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{self, Unbounded};
+use std::sync::Arc;
+
+use hind_model::id::QueueId;
+
+use crate::id_map::IdMap;
+use crate::queue::Queue;
+use crate::storage::record::QueueRecord;
+
+/// The queues, by id and by name.
+///
+/// *Invariant*: `by_user` counts the queues of `by_id`.
+#[derive(Debug, Default)]
+pub struct Queues {
+    by_id: IdMap<QueueId, Box<Queue>>,
+    by_name: BTreeMap<Arc<str>, QueueId>,
+    by_user: BTreeMap<Arc<str>, usize>,
+    /// Bytes of all names.
+    names: u64,
+}
+
+impl Queues {
+    /// The approximate memory of the queues in bytes, without their messages.
+    pub fn weight(&self) -> u64 {
+        const EACH: u64 = 1_024;
+        self.names + EACH * self.by_id.len() as u64
+    }
+
+    /// The queue of that name.
+    pub fn named(&self, name: &str) -> Option<&Queue> {
+        self.get(*self.by_name.get(name)?)
+    }
+
+    /// The queue with that id.
+    #[inline]
+    pub fn get(&self, id: QueueId) -> Option<&Queue> {
+        Some(self.by_id.get(id)?)
+    }
+
+    #[inline]
+    pub(crate) fn get_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
+        Some(self.by_id.get_mut(id)?)
+    }
+
+    /// All queues, sorted by name.
+    pub fn iter(&self) -> impl Iterator<Item = &Queue> {
+        self.by_name_from(Unbounded)
+    }
+
+    /// The queues from this name on, sorted by name.
+    pub(crate) fn by_name_from(&self, from: Bound<&str>) -> impl Iterator<Item = &Queue> {
+        let ids = self.by_name.range::<str, _>((from, Unbounded));
+        ids.filter_map(|(_, id)| self.get(*id))
+    }
+
+    /// All queues, oldest first. Faster than [`Queues::iter`].
+    pub(crate) fn by_id(&self) -> impl Iterator<Item = &Queue> {
+        self.by_id.values().map(|queue| &**queue)
+    }
+
+    /// The queue with the next higher id.
+    pub(crate) fn next_after(&self, id: QueueId) -> Option<&Queue> {
+        Some(self.by_id.after(id).next()?.1)
+    }
+
+    /// The ids of all queues, sorted by name.
+    pub fn ids(&self) -> Vec<QueueId> {
+        self.by_name.values().copied().collect()
+    }
+
+    /// The number of queues that have a name.
+    pub(crate) fn count(&self) -> usize {
+        self.by_name.len()
+    }
+
+    /// The number of queues that a user owns.
+    pub(crate) fn count_of(&self, user: &str) -> usize {
+        self.by_user.get(user).copied().unwrap_or(0)
+    }
+
+    /// Adds a queue. It is found by name only after [`Queues::index_name`].
+    pub(super) fn insert(&mut self, mut queue: Queue) {
+        if let Some(newest) = self.by_id.last() {
+            share_texts(&mut queue.record, &newest.record);
+        }
+        *self.by_user.entry(queue.record.user.clone()).or_default() += 1;
+        self.by_id.insert(queue.id(), Box::new(queue));
+    }
+
+    /// Replaces the record of an existing queue.
+    pub(super) fn replace_record(&mut self, record: QueueRecord) {
+        let Some(queue) = self.by_id.get_mut(record.id) else {
+            return;
+        };
+        *self.by_user.entry(record.user.clone()).or_default() += 1;
+        let former = queue.record.user.clone();
+        queue.replace_record(record);
+        self.uncount(&former);
+    }
+
+    pub(super) fn index_name(&mut self, name: Arc<str>, id: QueueId) {
+        let length = name.len() as u64;
+        if self.by_name.insert(name, id).is_none() {
+            self.names += length;
+        }
+    }
+
+    pub(super) fn remove(&mut self, id: QueueId) -> Option<Box<Queue>> {
+        let queue = self.by_id.remove(id)?;
+        if self.by_name.get(queue.name()) == Some(&id) {
+            self.by_name.remove(queue.name());
+            self.names -= queue.name().len() as u64;
+        }
+        self.uncount(&queue.record.user);
+        Some(queue)
+    }
+
+    fn uncount(&mut self, user: &str) {
+        let count = self.by_user.get_mut(user).expect("every queue is counted");
+        *count -= 1;
+        if *count == 0 {
+            self.by_user.remove(user);
+        }
+    }
+}
+
+/// Makes a record use another's allocations for equal texts. Queues that are created in bulk differ only in their names.
+fn share_texts(record: &mut QueueRecord, other: &QueueRecord) {
+    for (own, theirs) in [
+        (&mut record.filter, &other.filter),
+        (&mut record.user, &other.user),
+    ] {
+        if own == theirs {
+            *own = theirs.clone();
+        }
+    }
+    if record.options == other.options {
+        record.options = other.options.clone();
+    }
+}
