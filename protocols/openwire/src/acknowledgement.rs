@@ -98,6 +98,11 @@ impl Consumers {
                 ));
             }
         };
+        if is_strict && !consumer.dispatched.admit(ack, &ranges[0], &self.sequences) {
+            return Err(Refusal::Unknown(
+                "message: it was consumed twice after a failover",
+            ));
+        }
         match outcome(ack.ack_type) {
             _ if consumer.is_browser => consumer.pass(ranges[0].end, cx),
             Some(outcome) => {

@@ -112,6 +112,12 @@ impl Client {
                 cx.respond(header);
                 Ok(())
             }
+            // A `failover:` client replays its own placeholder for each response that it awaits. An error would reach the
+            // application's `ExceptionListener`.
+            Command::Response(_) => {
+                cx.respond(header);
+                Ok(())
+            }
             other => {
                 let message = format!("{} is not supported from a client.", other.name());
                 Err(throwable(ILLEGAL_STATE, message))

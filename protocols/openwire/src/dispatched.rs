@@ -106,6 +106,9 @@ pub(crate) struct Dispatched {
     pub list: VecDeque<Dispatch>,
     /// Some dispatches have returned to their queue, so one that is missing here may not be consumed.
     pub has_requeued: bool,
+    /// The newest dispatch that a transaction has acknowledged with the id of a former connection. The client has then consumed
+    /// its old copy of the message, and may still hold the new one.
+    consumed_as_old_copy: Option<i64>,
 }
 
 impl Dispatched {
@@ -161,6 +164,34 @@ impl Dispatched {
             true => Named::Range(first..last + 1),
             false => Named::Ends(first.min(last), first.max(last)),
         }
+    }
+
+    /// Checks that a transaction which acknowledges `range` has consumed no message a second time: after a failover, the client
+    /// may have one copy from each connection. Returns whether the transaction may commit.
+    pub fn admit(&mut self, ack: &MessageAck, range: &Range<usize>, own: &Range<i64>) -> bool {
+        let last = ack.last_message_id.as_ref();
+        let first = ack.first_message_id.as_ref();
+        let ends = || first.into_iter().chain(last);
+        let is_second_copy = |id: &MessageId| {
+            own.contains(&id.broker_sequence_id)
+                && Some(id.broker_sequence_id) <= self.consumed_as_old_copy
+                && self
+                    .position(id, own)
+                    .is_none_or(|at| self.list[at].is_in_transaction)
+        };
+        if ends().any(is_second_copy) {
+            return false;
+        }
+        if ends().all(|id| own.contains(&id.broker_sequence_id)) {
+            return true;
+        }
+        // Both copies are in this transaction.
+        if usize::try_from(ack.message_count).is_ok_and(|count| count > range.len()) {
+            return false;
+        }
+        let newest = self.list.range(range.clone()).next_back();
+        self.consumed_as_old_copy = self.consumed_as_old_copy.max(newest.map(|it| it.sequence));
+        true
     }
 
     /// Whether all dispatches before `at` are in transactions, so that the engine has none of them as unsettled.
