@@ -39,13 +39,21 @@ class Cutter:
         while not self.ended.is_set():
             try:
                 client, _ = self.listener.accept()
-                broker = socket.create_connection(("127.0.0.1", self.target))
+            except ConnectionError:
+                continue
             except OSError:
                 return
+            threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+
+    def serve(self, client):
+        """Closes the sockets only when both pumps have ended: a pump could otherwise use a descriptor that a new connection has got."""
+        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.target)) as broker:
             with self.lock:
                 self.open |= {client, broker}
-            for source, sink in [(client, broker), (broker, client)]:
-                threading.Thread(target=self.pump, args=(source, sink), daemon=True).start()
+            back = threading.Thread(target=self.pump, args=(broker, client), daemon=True)
+            back.start()
+            self.pump(client, broker)
+            back.join()
 
     def pump(self, source, sink):
         with contextlib.suppress(OSError):
@@ -70,9 +78,8 @@ class Cutter:
         with self.lock:
             sockets &= self.open
             self.open -= sockets
-        for one in sockets:
-            with contextlib.suppress(OSError):
-                # Without a goodbye: what is under way is lost on both sides.
-                one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-                one.shutdown(socket.SHUT_RDWR)
-            one.close()
+            for one in sockets:
+                with contextlib.suppress(OSError):
+                    # Without a goodbye: what is under way is lost on both sides.
+                    one.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    one.shutdown(socket.SHUT_RDWR)

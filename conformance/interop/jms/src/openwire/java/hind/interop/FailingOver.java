@@ -2,7 +2,6 @@
 package hind.interop;
 
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
@@ -38,11 +37,17 @@ final class FailingOver {
     }
 
     static void branches(Client client) throws Exception {
-        relay(client, new ActiveMQXAConnectionFactory(failover(client).getBrokerURL()), FailingOver::inBranch);
+        ActiveMQConnectionFactory plain = failover(client);
+        ActiveMQXAConnectionFactory factory = new ActiveMQXAConnectionFactory(plain.getBrokerURL());
+        factory.setCloseTimeout(plain.getCloseTimeout());
+        relay(client, factory, FailingOver::inBranch);
     }
 
     private static ActiveMQConnectionFactory failover(Client client) {
-        return (ActiveMQConnectionFactory) Factory.ofAny(List.of(client.port), Map.of("maxReconnectDelay", 20));
+        ActiveMQConnectionFactory factory = (ActiveMQConnectionFactory) Factory.ofAny(List.of(client.port), Map.of("maxReconnectDelay", 20));
+        // The client does not repeat a close that is cut, but waits this long for its response: 15 s by default.
+        factory.setCloseTimeout(500);
+        return factory;
     }
 
     /** One client sends, and another moves each message to a second queue in a transaction. Each arrives there once. */
@@ -57,20 +62,32 @@ final class FailingOver {
              Connection relaying = factory.createConnection(Client.USER, Client.USER);
              Client direct = new Client(client.scenario, Integer.getInteger("hind.direct.port"))) {
             AtomicBoolean isDone = new AtomicBoolean();
-            FutureTask<Integer> rollbacks = new FutureTask<>(() -> move(client, relaying, transaction, isDone));
-            new Thread(rollbacks).start();
+            FutureTask<Integer> rollbacks = new FutureTask<>(() -> {
+                try {
+                    return move(client, relaying, transaction, isDone);
+                } catch (Throwable death) {
+                    // The scenario notices only after its patience, and may fail in another way first.
+                    System.out.println("        the relay has died:");
+                    death.printStackTrace(System.out);
+                    throw death;
+                }
+            });
+            Thread relay = new Thread(rollbacks, "relay");
+            relay.start();
             Session session = Client.auto(producing);
             Client.sendNumbers(session, client.queue(session), MESSAGES);
             List<String> texts;
             try (MessageConsumer moved = Client.auto(direct.connect()).createConsumer(client.otherQueue(session))) {
                 texts = new ArrayList<>(Client.take(moved, MESSAGES));
             }
+            if (texts.size() < MESSAGES) {
+                System.out.println("        no message after " + texts.size() + "; the relay is at " + List.of(relay.getStackTrace()));
+            }
             isDone.set(true);
             int rolledBack = rollbacks.get(Client.PATIENCE, TimeUnit.MILLISECONDS);
-            texts.sort(Comparator.comparingInt(Integer::parseInt));
-            long distinct = texts.stream().distinct().count();
-            Expect.that(Queues.numbers(0, MESSAGES).equals(texts), texts.size() + " messages, " + distinct + " distinct, of " + MESSAGES);
-            Expect.equal(List.of(), Queues.drain(direct, client.otherQueue(session)), "duplicates");
+            texts.addAll(Queues.drain(direct, client.otherQueue(session)));
+            List<String> missing = Queues.numbers(0, MESSAGES).stream().filter(number -> !texts.remove(number)).toList();
+            Expect.that(missing.isEmpty() && texts.isEmpty(), "missing: " + missing + "; duplicates: " + texts);
             System.out.println("        " + MESSAGES + " messages, each once; " + rolledBack + " rollbacks");
         }
     }
