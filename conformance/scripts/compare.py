@@ -1,0 +1,161 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Measures Hind beside Mosquitto, NATS, rumqttd and Artemis, in turns, and prints medians and ratios as Markdown.
+
+Progress goes to standard error. Incomplete runs are counted in the table and left out of its figures.
+"""
+
+import argparse
+import contextlib
+import dataclasses
+import json
+import re
+import resource
+import shutil
+import signal
+import statistics
+import sys
+from collections import defaultdict
+from pathlib import Path
+
+from measure import chart
+from measure.load import SCENARIOS, Load, Result, Scenario
+from measure.peers import Contender, started
+from measure.report import header, row
+
+PEERS = [("Mosquitto", "mosquitto", "mosquitto"), ("NATS", "nats", "nats-server"), ("rumqttd", "rumqttd", "rumqttd"),
+         ("Artemis", "artemis", "artemis")]
+CPU, LATENCY, MEMORY = "broker_cpu_us_per_msg", "p50_ms", "rss_kb_per_conn"
+IDLE, IDLE_CONNECTIONS = "mqtt-idle", 10_000
+
+# By scenario, then by broker.
+Results = dict[str, dict[str, list[Result]]]
+
+
+def arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--hind", action="append", required=True, metavar="[LABEL=]PATH", help="repeat it to compare builds")
+    parser.add_argument("--mqload", default="mqload", metavar="PATH", help="the load generator")
+    for _, kind, program in PEERS:
+        parser.add_argument(f"--{kind}", default=program, metavar="PATH", help="default: %(default)s; skipped if absent")
+    parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
+    parser.add_argument("--only", default="", metavar="REGEX", help="of " + ", ".join([*(each.name for each in SCENARIOS), IDLE]))
+    parser.add_argument("--scale", type=float, default=1.0, help="multiplies the numbers of messages and connections")
+    parser.add_argument("--chart", type=Path, metavar="FILE.svg")
+    parser.add_argument("--json", type=Path, metavar="FILE", help="receives the result of every run")
+    return parser.parse_args()
+
+
+def find(program: str) -> str | None:
+    found = shutil.which(program)
+    return str(Path(found).absolute()) if found else None
+
+
+def contenders(options: argparse.Namespace) -> list[Contender]:
+    found = []
+    for number, given in enumerate(options.hind, 1):
+        label, _, path = given.rpartition("=")
+        label = label or ("Hind" if len(options.hind) == 1 else f"Hind {number}")
+        found.append(Contender(label, "hind", find(path) or sys.exit(f"no program at {path}")))
+    for label, kind, _ in PEERS:
+        if program := find(getattr(options, kind)):
+            found.append(Contender(label, kind, program))
+        else:
+            print(f"skipped: no {label} (--{kind})")
+    if len({each.label for each in found}) < len(found):
+        sys.exit("two brokers have the same label")
+    return found
+
+
+def progress(stage: str, name: str, broker: Contender, result: Result, field: str) -> None:
+    outcome = f"incomplete: {result['error']}" if "error" in result else f"{result.get(field, 0):.2f}"
+    print(f"{stage:8} {name:21} {broker.label:12} {outcome}", file=sys.stderr, flush=True)
+
+
+def run_rounds(load: Load, brokers: list[Contender], scenarios: list[Scenario], rounds: int, results: Results) -> None:
+    with contextlib.ExitStack() as stack:
+        running = {each: stack.enter_context(started(each)) for each in brokers if any(each.speaks(one.protocol) for one in scenarios)}
+        for broker in (each for each in running if each.kind == "artemis"):
+            for scenario in scenarios:
+                # Without the rate limit, the JVM's compiler sees more messages in the same time.
+                unlimited = scenario.flags.replace("--rate 2000", "")
+                warm = dataclasses.replace(scenario, messages=4 * scenario.messages, flags=unlimited) if scenario.fixed_rate else scenario
+                progress("warm-up", scenario.name, broker, load.messages(running[broker], warm), CPU)
+        for number in range(rounds):
+            for scenario in scenarios:
+                order = [each for each in running if each.speaks(scenario.protocol)]
+                first = number % len(order)
+                for broker in order[first:] + order[:first]:
+                    result = load.messages(running[broker], scenario)
+                    results[scenario.name].setdefault(broker.label, []).append(result)
+                    progress(f"round {number + 1}", scenario.name, broker, result, CPU)
+
+
+def run_idle(load: Load, brokers: list[Contender], results: Results) -> None:
+    """Each broker is started afresh, since memory that earlier work has freed would hide the growth."""
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    for broker in brokers:
+        with started(broker) as running:
+            result = load.idle(running, min(IDLE_CONNECTIONS, limit - 500))
+        results[IDLE][broker.label] = [result]
+        progress("fresh", IDLE, broker, result, MEMORY)
+
+
+def medians(runs: dict[str, list[Result]], field: str) -> dict[str, float]:
+    # The load generator omits some fields when they are zero.
+    complete = {label: [run.get(field, 0) for run in some if "error" not in run] for label, some in runs.items()}
+    return {label: statistics.median(values) for label, values in complete.items() if values}
+
+
+def best_peer(figures: dict[str, float], ours: list[str]) -> str | None:
+    return min((label for label in figures if label not in ours and figures[label] > 0), key=figures.__getitem__, default=None)
+
+
+def cell(runs: list[Result], figure: float | None, digits: int) -> str:
+    if figure is None:
+        return "incomplete" if runs else "–"
+    failed = sum("error" in run for run in runs)
+    return f"{figure:,.{digits}f}" + (f" ({failed} of {len(runs)} incomplete)" if failed else "")
+
+
+def table(title: str, field: str, digits: int, rows: dict[str, dict[str, list[Result]]], labels: list[str], ours: list[str]) -> None:
+    if not rows:
+        return
+    header(title, *labels, "Best peer", *(f"{label} ÷ best peer" for label in ours))
+    for name, runs in rows.items():
+        figures = medians(runs, field)
+        best = best_peer(figures, ours)
+        ratios = [f"{figures[label] / figures[best]:.2f}" if best and label in figures else "–" for label in ours]
+        row(name, *(cell(runs.get(label, []), figures.get(label), digits) for label in labels), best or "–", *ratios)
+
+
+def main() -> None:
+    # Ended from outside, the program still stops its brokers and removes their folders.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    options = arguments()
+    load = Load(find(options.mqload) or sys.exit(f"no load generator at {options.mqload} (--mqload)"), options.scale)
+    scenarios = [each for each in SCENARIOS if re.search(options.only, each.name)]
+    idle = re.search(options.only, IDLE)
+    if not scenarios and not idle:
+        sys.exit(f"no scenario matches {options.only}")
+    brokers = contenders(options)
+    results: Results = defaultdict(dict)
+    run_rounds(load, brokers, scenarios, options.rounds, results)
+    if idle:
+        run_idle(load, brokers, results)
+    if options.json:
+        options.json.write_text(json.dumps(results, indent=1) + "\n")
+
+    labels, ours = [each.label for each in brokers], [each.label for each in brokers if each.kind == "hind"]
+    table("Broker CPU per message, µs", CPU, 1, {each.title: results[each.name] for each in scenarios}, labels, ours)
+    table("Median latency, ms", LATENCY, 3, {each.title: results[each.name] for each in scenarios if each.fixed_rate}, labels, ours)
+    table("Resident memory, KiB", MEMORY, 2, {"An idle MQTT connection": results[IDLE]} if idle else {}, labels, ours)
+    if options.chart:
+        costs = {each.title: medians(results[each.name], CPU) for each in scenarios}
+        groups = [(title, figures[best], figures) for title, figures in costs.items() if (best := best_peer(figures, ours))]
+        options.chart.write_text(chart.draw(groups, set(ours)), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()

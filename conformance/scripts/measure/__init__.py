@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of compare.py and growth.py. They start brokers with the interop suites' `broker` module."""
+
+import sys
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "interop"))

@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A fresh Hind for one growth measurement, and ways to fill it."""
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
+
+from broker import Broker, core_settings, wait_until
+from measure.wire import TIMEOUT, Mqtt, Stomp, frame, message, subscription
+
+QUEUE, SHARED_TOPIC = "work", "fleet/all"
+
+
+class Subject:
+    def __init__(self, broker: Broker) -> None:
+        assert broker.process is not None
+        self.broker = broker
+        self.pid: int = broker.process.pid
+        self.links = contextlib.ExitStack()
+        self.admin = self.stomp()
+        self.queue_count()
+
+    def stomp(self) -> Stomp:
+        return self.links.enter_context(contextlib.closing(Stomp(self.broker.port("stomp"))))
+
+    def mqtt(self, client: str) -> Mqtt:
+        link = self.links.enter_context(contextlib.closing(Mqtt(self.broker.port("mqtt"), client, clean=True)))
+        link.confirm()
+        return link
+
+    def resident(self) -> int:
+        """In bytes."""
+        return int(self.broker.memory_kib()) * 1024
+
+    def queue_count(self) -> int:
+        return int(self.admin.manage("broker", "getQueueCount"))
+
+    def message_count(self, queue: str = QUEUE) -> int:
+        return int(self.admin.manage(f"queue.{queue}", "getMessageCount"))
+
+    def wait(self, what: str, condition: Callable[[], bool]) -> None:
+        wait_until(condition, TIMEOUT, what, pause=0.02)
+
+    def add_messages(self, count: int, *headers: str, size: int = 100) -> None:
+        self.admin.confirm(itertools.repeat(message(QUEUE, *headers, size=size), count))
+
+    def add_queues(self, count: int, name: Callable[[int], str] = "queue.{}".format) -> None:
+        """Durable and empty, each with its own address."""
+        before = self.queue_count()
+        pairs = ((subscription(each), frame("UNSUBSCRIBE", f"id:{each}")) for each in map(name, range(count)))
+        self.admin.confirm(itertools.chain.from_iterable(pairs))
+        self.wait("the queues exist", lambda: self.queue_count() >= before + count)
+
+    def add_sessions(self, count: int, own_filter: bool) -> None:
+        """Persistent, offline, and subscribed to the shared topic."""
+        connected = self.admin.manage("broker", "getConnectionCount")
+        for first in range(0, count, 100):
+            links = []
+            for number in range(first, min(first + 100, count)):
+                links.append(Mqtt(self.broker.port("mqtt"), f"unit-{number}", clean=False))
+                links[-1].subscribe([SHARED_TOPIC, f"fleet/unit/{number}"] if own_filter else [SHARED_TOPIC])
+            for link in links:
+                link.confirm()
+                link.close()
+        self.wait("the sessions are offline", lambda: self.admin.manage("broker", "getConnectionCount") <= connected)
+
+
+@contextlib.contextmanager
+def fresh(program: str) -> Iterator[Subject]:
+    """Nothing pages, no scan expires messages, and a changed broker.xml is noticed soon."""
+    settings = core_settings(message_expiry_scan_period=3_600_000, configuration_file_refresh_period=200)
+    with Broker(program, ["--global-max-size", "8G"], start_seconds=TIMEOUT, configure=settings) as broker:
+        subject = Subject(broker)
+        with subject.links:
+            yield subject

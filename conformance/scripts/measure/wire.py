@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""STOMP and MQTT clients that pipeline their requests and parse little, so that the broker is the slower side."""
+
+import itertools
+import json
+import socket
+import struct
+import uuid
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from broker import PASSWORD, USER
+
+TIMEOUT = 300
+
+
+def batches(items: Iterable[bytes], size: int) -> Iterator[list[bytes]]:
+    source = iter(items)
+    while batch := list(itertools.islice(source, size)):
+        yield batch
+
+
+class Link:
+    def __init__(self, port: int) -> None:
+        self.socket = socket.socket()
+        self.socket.settimeout(TIMEOUT)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        # Closing resets the connection: a million sockets in TIME_WAIT would use up the ports.
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        self.socket.connect(("127.0.0.1", port))
+
+    def receive(self, most: int) -> bytes:
+        if data := self.socket.recv(most):
+            return data
+        raise ConnectionError("the broker closed the connection")
+
+    def close(self) -> None:
+        self.socket.close()
+
+
+def frame(command: str, *headers: str, body: bytes = b"") -> bytes:
+    return "\n".join([command, *headers, "", ""]).encode() + body + b"\0"
+
+
+def message(queue: str, *headers: str, size: int = 100) -> bytes:
+    return frame("SEND", f"destination:{queue}", "destination-type:ANYCAST", "persistent:true", *headers, body=b"m" * size)
+
+
+def subscription(address: str, *headers: str, kind: str = "ANYCAST") -> bytes:
+    return frame("SUBSCRIBE", f"id:{address}", f"destination:{address}", f"subscription-type:{kind}", *headers)
+
+
+class Stomp(Link):
+    """Bodies must not contain NUL."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(port)
+        self.unread = b""
+        self.replies = ""
+        self.socket.sendall(frame("CONNECT", "accept-version:1.2", "host:localhost", f"login:{USER}", f"passcode:{PASSWORD}"))
+        self.read(b"CONNECTED")
+
+    def read(self, command: bytes, count: int = 1) -> bytes:
+        """Reads `count` frames and returns the last, which must have that command."""
+        while (whole := self.unread.count(b"\0")) < count:
+            done, _, rest = self.unread.rpartition(b"\0")
+            if done.rpartition(b"\0")[2].lstrip().startswith(b"ERROR"):
+                raise ConnectionError(done.rpartition(b"\0")[2].decode())
+            count -= whole
+            self.unread = rest + self.receive(1 << 16)
+        *_, last, self.unread = self.unread.split(b"\0", count)
+        if not last.lstrip().startswith(command):
+            raise ConnectionError(f"expected {command!r}, got {last[:300]!r}")
+        return last
+
+    def confirm(self, frames: Iterable[bytes]) -> None:
+        """Sends the frames, two batches at a time, and returns when the last has its receipt."""
+        outstanding = False
+        for batch in batches(frames, 1000):
+            batch[-1] = batch[-1].replace(b"\n", b"\nreceipt:batch\n", 1)
+            self.socket.sendall(b"".join(batch))
+            if outstanding:
+                self.read(b"RECEIPT")
+            outstanding = True
+        if outstanding:
+            self.read(b"RECEIPT")
+
+    def manage(self, resource: str, operation: str, *parameters: object) -> Any:
+        if not self.replies:
+            self.replies = f"replies.{uuid.uuid4().hex}"
+            self.confirm([subscription(self.replies, kind="MULTICAST")])
+        headers = [f"reply-to:{self.replies}", f"_AMQ_ResourceName:{resource}", f"_AMQ_OperationName:{operation}"]
+        self.socket.sendall(frame("SEND", "destination:activemq.management", *headers, body=json.dumps(parameters).encode()))
+        head, _, body = self.read(b"MESSAGE").partition(b"\n\n")
+        if b"_AMQ_OperationSucceeded:true" not in head:
+            raise ConnectionError(f"{operation} failed: {body.decode()}")
+        return json.loads(body)[0]
+
+
+def string(value: str) -> bytes:
+    return len(value).to_bytes(2) + value.encode("ascii")
+
+
+def packet(first: int, body: bytes) -> bytes:
+    head, rest = bytearray([first]), len(body)
+    while rest > 127:
+        head.append(rest & 127 | 128)
+        rest >>= 7
+    return bytes([*head, rest]) + body
+
+
+class Mqtt(Link):
+    """MQTT 3.1.1 at QoS 1. The constructor does not wait for CONNACK: the first reply is read together with it."""
+
+    def __init__(self, port: int, client: str, clean: bool) -> None:
+        super().__init__(port)
+        flags = bytes([4, 0xC2 if clean else 0xC0, 0, 0])
+        self.socket.sendall(packet(0x10, string("MQTT") + flags + string(client) + string(USER) + string(PASSWORD)))
+        self.expected = bytearray(b"\x20\2\0\0")
+
+    def subscribe(self, filters: list[str]) -> None:
+        self.socket.sendall(packet(0x82, b"\0\1" + b"".join(string(each) + b"\1" for each in filters)))
+        self.expected += packet(0x90, b"\0\1" + b"\1" * len(filters))
+
+    def publish(self, topics: list[str], size: int, retain: bool = False) -> None:
+        ids = [number.to_bytes(2) for number in range(1, len(topics) + 1)]
+        packets = (packet(0x32 | retain, string(topic) + id + b"m" * size) for topic, id in zip(topics, ids, strict=True))
+        self.socket.sendall(b"".join(packets))
+        self.expected += b"".join(b"\x40\2" + id for id in ids)
+
+    def confirm(self) -> None:
+        """Waits until everything sent so far has been granted."""
+        while self.expected:
+            data = self.receive(len(self.expected))
+            if not self.expected.startswith(data):
+                raise ConnectionError(f"expected {self.expected[:20].hex()}, got {data[:20].hex()}")
+            del self.expected[: len(data)]
