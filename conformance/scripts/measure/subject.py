@@ -3,10 +3,11 @@
 
 import contextlib
 import itertools
+import json
 from collections.abc import Callable, Iterator
 
 from broker import Broker, core_settings, wait_until
-from measure.wire import TIMEOUT, Mqtt, Stomp, frame, message, subscription
+from measure.wire import TIMEOUT, Mqtt, Stomp, batches, message
 
 QUEUE, SHARED_TOPIC = "work", "fleet/all"
 
@@ -45,11 +46,14 @@ class Subject:
         self.admin.confirm(itertools.repeat(message(QUEUE, *headers, size=size), count))
 
     def add_queues(self, count: int, name: Callable[[int], str] = "queue.{}".format) -> None:
-        """Durable and empty, each with its own address."""
+        """Durable and empty, each with its own address. Management creates them, since a queue that has had a consumer is larger."""
         before = self.queue_count()
-        pairs = ((subscription(each), frame("UNSUBSCRIBE", f"id:{each}")) for each in map(name, range(count)))
-        self.admin.confirm(itertools.chain.from_iterable(pairs))
-        self.wait("the queues exist", lambda: self.queue_count() >= before + count)
+        configs = (json.dumps({"name": each, "address": each, "routing-type": "ANYCAST"}) for each in map(name, range(count)))
+        for batch in batches((self.admin.request("broker", "createQueue", config) for config in configs), 200):
+            self.admin.socket.sendall(b"".join(batch))
+            self.admin.read(b"MESSAGE", len(batch))
+        if (created := self.queue_count() - before) != count:
+            raise AssertionError(f"{created} of {count} queues were created")
 
     def add_sessions(self, count: int, own_filter: bool) -> None:
         """Persistent, offline, and subscribed to the shared topic."""

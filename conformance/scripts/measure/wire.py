@@ -85,12 +85,15 @@ class Stomp(Link):
         if outstanding:
             self.read(b"RECEIPT")
 
-    def manage(self, resource: str, operation: str, *parameters: object) -> Any:
+    def request(self, resource: str, operation: str, *parameters: object) -> bytes:
         if not self.replies:
             self.replies = f"replies.{uuid.uuid4().hex}"
             self.confirm([subscription(self.replies, kind="MULTICAST")])
         headers = [f"reply-to:{self.replies}", f"_AMQ_ResourceName:{resource}", f"_AMQ_OperationName:{operation}"]
-        self.socket.sendall(frame("SEND", "destination:activemq.management", *headers, body=json.dumps(parameters).encode()))
+        return frame("SEND", "destination:activemq.management", *headers, body=json.dumps(parameters).encode())
+
+    def manage(self, resource: str, operation: str, *parameters: object) -> Any:
+        self.socket.sendall(self.request(resource, operation, *parameters))
         head, _, body = self.read(b"MESSAGE").partition(b"\n\n")
         if b"_AMQ_OperationSucceeded:true" not in head:
             raise ConnectionError(f"{operation} failed: {body.decode()}")
