@@ -16,6 +16,11 @@ pub struct References {
 }
 
 impl References {
+    /// Whether no message can have a large body: none is referenced, and none has been released in this turn.
+    pub fn is_unused(&self) -> bool {
+        self.counts.is_empty() && self.released.is_empty()
+    }
+
     /// Adds a reference.
     pub fn acquire(&mut self, body: LargeId) {
         *self.counts.entry(body).or_default() += 1;

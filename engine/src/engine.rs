@@ -4,6 +4,7 @@
 mod api;
 mod compaction;
 mod connection;
+mod deferred;
 mod disk;
 mod dispatch;
 mod jobs;
@@ -17,7 +18,6 @@ use std::collections::BTreeSet;
 use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
 use hind_model::terminus::TerminusCommand;
-use hind_model::time::Instant;
 
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
@@ -32,6 +32,7 @@ use crate::mqtt_session::MqttSessions;
 use crate::mqtt_session::attach::restart_client_sessions;
 use crate::paging::Depager;
 use crate::paging::store::make_visible;
+use crate::queue::Queue;
 use crate::routing::Router;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
@@ -45,7 +46,12 @@ use crate::transaction::Transactions;
 use crate::transaction::keep::{count_attempt, keep_on_rollback};
 use crate::transaction::withdraw::withdraw_deliveries;
 
+use deferred::{ClosingSession, Deferred};
+use jobs::JobUsage;
+use scan::Scans;
+
 pub use crate::turn::Turn;
+pub use deferred::command_size;
 
 /// The message engine of one node: the owner of the subsystems, to which it passes every input.
 ///
@@ -66,10 +72,12 @@ pub struct Engine {
     management: Management,
     metadata: MetadataCounts,
     connection_names: ConnectionNames,
-    /// When the scan for expired messages runs next.
-    expiry_scan: Option<Instant>,
-    /// When the scan for unused addresses and queues runs next.
-    address_scan: Option<Instant>,
+    scans: Scans,
+    deferred: Deferred,
+    /// The work of each background job in this turn.
+    usage: JobUsage,
+    /// Where dispatch continues among the marked queues, after the work budget has ended.
+    next_to_dispatch: QueueId,
     /// The disk has failed.
     failed: bool,
 }
@@ -88,8 +96,10 @@ impl Engine {
             management: Management::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
-            expiry_scan: None,
-            address_scan: None,
+            scans: Scans::default(),
+            deferred: Deferred::default(),
+            usage: JobUsage::default(),
+            next_to_dispatch: QueueId(0),
             failed: false,
         }
     }
@@ -112,17 +122,22 @@ impl Engine {
     /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues
     /// and diverts, and makes the recovered messages deliverable.
     pub fn start(&mut self, durable: Position, turn: &mut Turn<'_>) {
+        self.unmetered(|engine| engine.start_serving(durable, turn));
+    }
+
+    fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
         self.router.cx.gate.open_to(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
         let cx = &mut self.router.cx;
         cx.resume_ids();
+        cx.state.refresh_address_settings();
         find_large_files(cx, turn);
         cx.state.recount();
         cx.state.reserve_acknowledged();
         cx.state.release_all(turn.now.wall);
         self.router.pages.start_paging(cx, turn);
-        for queue in cx.state.queues.ids() {
+        for queue in Vec::from_iter(cx.state.queues.by_id().map(Queue::id)) {
             cx.set_alarm(queue);
             // A last-value queue may still hold messages that were replaced before the restart.
             let found = cx.state.queues.get(queue);
@@ -135,17 +150,35 @@ impl Engine {
         self.router.delete_temporary_addresses(turn);
         self.router.cx.settings = self.router.cx.state.settings();
         self.router.deploy_all(turn);
-        let settings = &self.router.cx.settings;
-        let after = |period| turn.now.monotonic.after(period);
-        self.expiry_scan = settings.expiry_scan_period.map(after);
-        self.address_scan = settings.address_queue_scan_period.map(after);
+        self.transactions
+            .large_commits
+            .resume(&self.router.cx, true);
+        self.scans.start(&self.router, turn.now.monotonic);
     }
 
-    /// Handles a client's command.
+    /// Handles a client's command: now, or in a later turn if the work budget has ended.
     pub fn command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         if self.failed || !self.router.cx.clients.contains_key(from) {
             return;
         }
+        match self.deferred.must_wait(&self.router.cx, from) {
+            true => self.deferred.push(from, command),
+            false => self.execute(from, command, turn),
+        }
+    }
+
+    fn execute(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
+        let before = self.router.cx.state.work.done();
+        self.router.cx.spend(1);
+        self.dispatch_command(from, command, turn);
+        let work = &self.router.cx.state.work;
+        let excess = (work.done() - before).saturating_sub(work.budget());
+        if excess > 0 {
+            self.deferred.add_debt(from, excess);
+        }
+    }
+
+    fn dispatch_command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         if self.router.cx.settings.audit.base || self.router.cx.settings.audit.resource {
             self.router.cx.audit_command(from, &command, turn);
         }
@@ -160,10 +193,13 @@ impl Engine {
                 self.open_session(from, id, Session::new(identity, client_id), turn);
             }
             Command::Session(id, SessionCommand::Close(ticket)) => {
-                self.close_session(from, id, false, turn);
-                self.router.cx.answer(from, ticket, Ok(()), turn);
+                let lost = false;
+                self.close_session_for_client(from, ClosingSession { id, lost, ticket }, turn);
             }
-            Command::Session(id, SessionCommand::Lose) => self.close_session(from, id, true, turn),
+            Command::Session(id, SessionCommand::Lose) => {
+                let (lost, ticket) = (true, None);
+                self.close_session_for_client(from, ClosingSession { id, lost, ticket }, turn);
+            }
             Command::Session(id, command) => self.session_command(from, id, command, turn),
             Command::ClientSession(id, command) => {
                 self.mqtt_sessions
@@ -194,9 +230,16 @@ impl Engine {
 
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
+        self.router.cx.gate.open_to(position);
+        self.metered(jobs::GATE, |engine| engine.release_held(turn));
+    }
+
+    fn release_held(&mut self, turn: &mut Turn<'_>) {
         let cx = &mut self.router.cx;
-        cx.gate.open_to(position);
-        while let Some(held) = cx.gate.release() {
+        while !cx.is_exhausted()
+            && let Some(held) = cx.gate.release()
+        {
+            cx.spend(1);
             match held {
                 Held::Reply(to, event) => turn.events.push((to, event)),
                 Held::Enqueue(queue, message) => cx.make_ready(queue, message, turn.now),
@@ -208,6 +251,7 @@ impl Engine {
                 Held::LargeMessage(body) => delete_large(cx, body, turn),
             }
         }
+        cx.gate.pause();
     }
 
     /// Reports a disk failure: nothing more is acknowledged or delivered.

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
 
+use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::Position;
 use crate::storage::record::PagePlace;
@@ -29,12 +30,15 @@ pub enum Held {
 
 /// A FIFO queue of effects, each of which waits until a journal position is durable.
 ///
-/// *Invariants*: `durable` never falls; positions in `held` never fall from front to back, and all lie above `durable`.
+/// *Invariants*: `durable` never falls; positions in `held` never fall from front to back, and all lie above `durable`
+/// unless the gate lags.
 #[derive(Debug, Default)]
 pub struct Gate {
     durable: Position,
     held: VecDeque<(Position, Held)>,
     shut: bool,
+    /// Effects whose position is durable are still held, because a turn could not release them all.
+    lags: bool,
 }
 
 impl Gate {
@@ -50,7 +54,8 @@ impl Gate {
 
     /// Whether an effect that depends on `position` may take place now. Effects that were held earlier still precede it.
     pub fn is_open(&self, position: Position) -> bool {
-        !self.shut && position <= self.durable
+        let is_behind_held = || self.held.front().is_some_and(|(at, _)| *at <= position);
+        !self.shut && position <= self.durable && !(self.lags && is_behind_held())
     }
 
     /// Holds `what` until `position` is durable, behind all effects that are already held. Returns the position that it
@@ -73,10 +78,26 @@ impl Gate {
 
     /// Removes and returns the next effect whose position is durable.
     pub fn release(&mut self) -> Option<Held> {
-        if self.shut || self.held.front()?.0 > self.durable {
+        if !self.has_due() {
+            self.lags = false;
+            release_capacity(&mut self.held);
             return None;
         }
         self.held.pop_front().map(|(_, held)| held)
+    }
+
+    /// Leaves the remaining effects for a later turn. Until they are released, their positions count as not durable.
+    pub(crate) fn pause(&mut self) {
+        self.lags = self.has_due();
+    }
+
+    /// Whether a turn has left effects that [`Gate::release`] would return.
+    pub fn lags(&self) -> bool {
+        self.lags
+    }
+
+    fn has_due(&self) -> bool {
+        !self.shut && self.held.front().is_some_and(|(at, _)| *at <= self.durable)
     }
 
     /// Discards all held effects and releases no more, after a disk failure.
@@ -109,6 +130,19 @@ mod tests {
             }
         }
         assert!(gate.release().is_none());
+    }
+
+    #[test]
+    fn no_effect_overtakes_those_that_a_turn_has_left() {
+        let mut gate = Gate::default();
+        gate.hold(Position(1), reply(1));
+        gate.hold(Position(2), reply(2));
+        gate.open_to(Position(3));
+        assert!(gate.release().is_some());
+        gate.pause();
+        assert!(gate.is_open(Position(1)) && !gate.is_open(Position(2)));
+        assert!(gate.release().is_some() && gate.release().is_none());
+        assert!(gate.is_open(Position(3)) && !gate.lags());
     }
 
     #[test]

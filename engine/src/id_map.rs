@@ -19,13 +19,14 @@ const KEPT: usize = 16;
 /// *Invariants*: keys ascend through `earlier` and then `tail`; no chunk of `earlier` is empty.
 pub(crate) struct IdMap<K, V> {
     /// Boxed, because most maps have only a tail and there is one for each queue.
-    #[expect(clippy::box_collection, reason = "8 bytes instead of 32")]
-    earlier: Option<Box<VecDeque<Chunk<K, V>>>>,
+    earlier: Option<Box<Chunks<K, V>>>,
     tail: VecDeque<(K, V)>,
     len: usize,
     /// The chunk and index of the last search; it may be out of date.
     recent: Cell<(u32, u32)>,
 }
+
+type Chunks<K, V> = VecDeque<Chunk<K, V>>;
 
 struct Chunk<K, V> {
     /// No key of this chunk is higher, and all keys of later chunks are.
@@ -133,6 +134,12 @@ impl<K: Copy + Ord, V> IdMap<K, V> {
     pub fn after(&self, key: K) -> impl Iterator<Item = (K, &V)> + Clone {
         let (chunk, index) = self.find(key);
         self.starting_at(chunk, index.map_or_else(|next| next, |own| own + 1))
+    }
+
+    /// The entries from `key` on, ascending.
+    pub fn from(&self, key: K) -> impl Iterator<Item = (K, &V)> + Clone {
+        let (chunk, Ok(index) | Err(index)) = self.find(key);
+        self.starting_at(chunk, index)
     }
 
     /// All keys, ascending.

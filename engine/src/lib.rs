@@ -33,6 +33,7 @@ pub mod storage;
 pub mod terminus;
 pub mod transaction;
 mod turn;
+pub mod work;
 
 #[doc(hidden)]
 pub use compat::root::*;

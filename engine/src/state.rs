@@ -2,6 +2,7 @@
 //! All durable state, and the only way to change it: [`State::apply`]. The active broker, recovery and a backup apply the same
 //! records, so they reach the same state.
 
+pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
 pub mod duplicate_id_cache;
@@ -35,6 +36,7 @@ use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
     PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
 };
+use crate::work::{BINDING, Work};
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
@@ -93,6 +95,10 @@ pub struct State {
     pub(crate) deleted_queues: BTreeMap<QueueId, Box<Queue>>,
     /// Queues whose address's record has not come yet, for the same reason.
     unbound: BTreeMap<AddressId, Vec<QueueId>>,
+    /// The addresses after this one still have the settings from before a change.
+    stale_after: Option<AddressId>,
+    /// The work of all subsystems. It is counted here because most of it changes this state.
+    pub(crate) work: Work,
 }
 
 impl State {
@@ -118,6 +124,8 @@ impl State {
             unnamed: BTreeSet::new(),
             deleted_queues: BTreeMap::new(),
             unbound: BTreeMap::new(),
+            stale_after: None,
+            work: Work::default(),
             merged_settings: MergedSettings::default(),
             made: RuntimeSettings::default(),
             configured: settings.clone(),
@@ -161,6 +169,7 @@ impl State {
 
     /// Applies a record. Applying it again changes nothing.
     pub fn apply(&mut self, record: &Record, live: &mut Liveness) {
+        self.work.spend(1);
         match record {
             Record::Branch(start) => self.branch = Some(start.clone()),
             Record::Message(record) => self.apply_message(record, live),
@@ -250,7 +259,8 @@ impl State {
     }
 
     fn apply_address_removed(&mut self, id: AddressId, live: &mut Liveness) {
-        self.clear_all_deleted_backlogs(Some(id), live);
+        self.work.spend(BINDING);
+        self.uncharge_address(id);
         let address = self.addresses.get(id);
         if let Some(name) = address.map(|address| Arc::clone(&address.record.name)) {
             self.forget_duplicate_ids(&name, live);
@@ -350,6 +360,7 @@ impl State {
 
     /// Adds or replaces an address, durable or not.
     pub(crate) fn put_address(&mut self, record: AddressRecord) {
+        self.work.spend(BINDING);
         let id = record.id;
         self.highest_id = self.highest_id.max(id.0);
         let (merged, settings) = (&mut self.merged_settings, &self.settings);
@@ -362,6 +373,7 @@ impl State {
 
     /// Adds a queue, durable or not, or replaces its record.
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
+        self.work.spend(BINDING);
         let (id, address, name) = (record.id, record.address, record.name.clone());
         self.highest_id = self.highest_id.max(id.0);
         if self.queues.get(id).is_none() {
@@ -397,7 +409,8 @@ impl State {
             return;
         };
         self.unnamed.remove(&id);
-        self.addresses.unbind(queue.address_id(), id);
+        let moved = self.addresses.unbind(queue.address_id(), id);
+        self.work.spend(BINDING + moved as u64 / 256);
         self.pages.remove_queue(id, Some(queue.address_id()), live);
         self.add_deleted_backlog(queue, live);
     }
@@ -408,7 +421,7 @@ impl State {
         for id in self.unnamed.clone() {
             self.remove_queue(id, live);
         }
-        self.clear_all_deleted_backlogs(None, live);
+        self.clear_all_deleted_backlogs(live);
         let shares = self.pages.iter().flat_map(|(_, page)| page.shares());
         let queues: BTreeSet<QueueId> = shares.map(|(queue, _)| *queue).collect();
         for id in queues {

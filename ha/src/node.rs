@@ -9,7 +9,9 @@ use hind_engine::notice::Notice;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
 use hind_engine::storage::{Branch, LateTail, Manifest, Position, Storage};
+use hind_engine::work;
 use hind_model::event::Event;
+use hind_model::id::ConnectionId;
 use hind_model::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
@@ -58,6 +60,8 @@ pub struct Node {
     pub(crate) startup: Startup,
     pub(crate) checkpoint: Checkpoint,
     pub(crate) scrub: Scrub,
+    /// The engine's budget in each turn, in units of [`work`].
+    work_budget: u64,
 }
 
 /// The reason for a write of `node.state`, which decides what follows it.
@@ -93,8 +97,18 @@ impl Node {
             startup: Startup::default(),
             checkpoint: Checkpoint::default(),
             scrub: Scrub::default(),
+            work_budget: work::BUDGET,
             settings,
             seed,
+        }
+    }
+
+    /// Replaces the default work budget. The simulator uses small ones, so that ordinary commands take several turns.
+    #[must_use]
+    pub fn with_work_budget(self, work_budget: u64) -> Self {
+        Self {
+            work_budget,
+            ..self
         }
     }
 
@@ -115,6 +129,7 @@ impl Node {
         inputs: impl IntoIterator<Item = Input>,
         effects: &mut Effects,
     ) {
+        self.begin_turn();
         // L2: the lease of a suspended process may have expired, so it is checked before any input.
         let is_lease_expired =
             |replication: &Replication| replication.pair.is_lease_expired(now.monotonic);
@@ -133,6 +148,13 @@ impl Node {
         }
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
+    }
+
+    fn begin_turn(&mut self) {
+        self.engine.begin_turn(self.work_budget);
+        if let Some(replication) = &self.replication {
+            self.engine.set_pair_level(replication.pair.level());
+        }
     }
 
     /// Carries out the management requests that concern the node and not the engine.
@@ -231,6 +253,7 @@ impl Node {
         if !self.activation.serves() {
             return None;
         }
+        self.begin_turn();
         let done = action(&mut self.engine, &mut turn(now, &mut self.storage, effects));
         self.finish(now, effects);
         Some(done)
@@ -238,12 +261,10 @@ impl Node {
 
     /// When [`Input::Time`] is due at the latest, as things stand at `now`.
     pub fn deadline(&self, now: Now) -> Option<Instant> {
-        let frozen = self
-            .replication
-            .as_ref()
-            .is_some_and(Replication::is_frozen);
-        let serves = self.activation.serves() && !frozen;
-        let engine = serves.then(|| self.engine.deadline(now)).flatten();
+        let engine = self
+            .is_running_jobs()
+            .then(|| self.engine.deadline(now))
+            .flatten();
         let pair = self
             .replication
             .as_ref()
@@ -254,6 +275,12 @@ impl Node {
             .and_then(|replication| replication.repairs.retry_at);
         let all = [engine, pair, repair, self.checkpoint.due, self.scrub.due];
         all.into_iter().flatten().min()
+    }
+
+    /// Whether the engine's background jobs run: the node serves, and is not frozen.
+    pub fn is_running_jobs(&self) -> bool {
+        let replication = self.replication.as_ref();
+        self.activation.serves() && !replication.is_some_and(Replication::is_frozen)
     }
 
     /// The last time at which another broker was known to serve this node id, while this one is passive.
@@ -273,7 +300,7 @@ impl Node {
         }
     }
 
-    /// Bytes not yet stored, here or by the replica: a host stops reading from clients while they are too many.
+    /// Bytes not yet handled or stored, here or by the replica: a host stops reading from clients while they are too many.
     pub fn backlog(&self) -> u64 {
         let here = self.storage.backlog() + self.engine.large_backlog();
         let feed = self
@@ -281,7 +308,20 @@ impl Node {
             .as_ref()
             .and_then(|replication| replication.feed.as_ref());
         // The same buffers wait for both disks.
-        feed.map_or(here, |feed| here.max(feed.backlog()))
+        feed.map_or(here, |feed| here.max(feed.backlog())) + self.engine.deferred_bytes()
+    }
+
+    /// Takes the connections that the host is to stop (true) or resume reading from, because many of their commands wait.
+    pub fn take_throttles(&mut self) -> impl Iterator<Item = (ConnectionId, bool)> {
+        self.engine.take_throttles()
+    }
+
+    /// An estimate of the memory that messages, bindings and connections take, in bytes.
+    pub fn footprint(&self) -> u64 {
+        const CONNECTION: u64 = 2_048;
+        let state = self.engine.state();
+        let bindings = state.queues.weight() + state.addresses.weight();
+        state.memory().bytes + bindings + CONNECTION * self.engine.client_count() as u64
     }
 
     /// The engine.

@@ -165,11 +165,6 @@ impl Addresses {
         Some(self.by_id.after(id).next()?.1)
     }
 
-    /// All ids, ordered by name.
-    pub(crate) fn ids(&self) -> Vec<AddressId> {
-        self.by_name.values().copied().collect()
-    }
-
     /// The number of addresses.
     pub fn len(&self) -> usize {
         self.by_id.len()
@@ -248,13 +243,17 @@ impl Addresses {
         self.changed(id);
     }
 
-    pub(crate) fn unbind(&mut self, id: AddressId, queue: QueueId) {
+    /// Returns how many younger queues had to move in the address's list.
+    pub(crate) fn unbind(&mut self, id: AddressId, queue: QueueId) -> usize {
+        let mut moved = 0;
         if let Some(address) = self.by_id.get_mut(id)
             && let Ok(place) = address.queues.binary_search(&queue)
         {
             address.queues.remove(place);
+            moved = address.queues.len() - place;
         }
         self.changed(id);
+        moved
     }
 
     /// Whether a message to that name may reach a queue, also if no address has the name.

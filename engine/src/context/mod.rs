@@ -6,8 +6,9 @@ pub(crate) mod audit_messages;
 mod clients;
 mod memory;
 mod schedule;
+pub(crate) mod unfinished;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
@@ -27,6 +28,7 @@ use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::Record;
 use crate::turn::Turn;
+use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
 const ID_BLOCK: u64 = 1 << 20;
@@ -51,11 +53,15 @@ pub(crate) struct Context {
     /// Queues that may need messages from their pages.
     pub to_depage: BTreeSet<QueueId>,
     /// Expired messages that are still to be moved to their expiry address.
-    pub expired: Vec<(QueueId, MessageId)>,
+    pub expired: VecDeque<(QueueId, MessageId)>,
     /// Denied permissions that are still to be notified: user, permission and address.
     pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
     pub transacted: BTreeMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
+    /// Settlements and rollbacks that continue in later turns.
+    pub settlements: VecDeque<Settlements>,
+    /// The connections that wait for jobs.
+    waiting: BTreeMap<ConnectionId, Waiting>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
     alarms: BTreeSet<(u64, QueueId)>,
     next_id: u64,
@@ -75,9 +81,11 @@ impl Context {
             upload_buffers: 0,
             dirty: BTreeSet::new(),
             to_depage: BTreeSet::new(),
-            expired: Vec::new(),
+            expired: VecDeque::new(),
             denied: Vec::new(),
             transacted: BTreeMap::new(),
+            settlements: VecDeque::new(),
+            waiting: BTreeMap::new(),
             alarms: BTreeSet::new(),
             next_id: 1,
         }
@@ -171,8 +179,11 @@ impl Context {
         self.send_event(to, event, turn);
     }
 
-    /// Sends an event to a client, once all records that the client has caused are durable.
+    /// Sends an event to a client, once its jobs have ended and all records that it has caused are durable.
     pub(crate) fn send_event(&mut self, to: ConnectionId, event: Event, turn: &mut Turn<'_>) {
+        if let Some(waiting) = self.waiting.get_mut(&to) {
+            return waiting.replies.push(event);
+        }
         let position = self.last_position(to);
         if self.gate.is_open(position) {
             turn.events.push((to, event));
@@ -203,11 +214,13 @@ impl Context {
 
     /// Makes a message deliverable, now or at its scheduled time.
     pub(crate) fn make_ready(&mut self, id: QueueId, message: MessageId, now: Now) {
+        self.spend(1);
         let Some(queue) = self.state.queues.get_mut(id) else {
             return;
         };
         match queue.release(message, now.wall) {
             Some(_) => self.set_alarm(id),
+            None if !queue.needs_dispatch() && self.state.pages.is_empty() => {}
             None => self.mark_dirty(id),
         }
     }

@@ -6,7 +6,7 @@ use hind_model::time::Now;
 
 use super::Context;
 
-/// The maximum number of scheduled messages that one turn releases per queue.
+/// The maximum number of scheduled messages that are released at a time.
 const SCHEDULE_PORTION: usize = 4_096;
 
 impl Context {
@@ -43,16 +43,21 @@ impl Context {
         self.alarms.len()
     }
 
-    /// Makes due scheduled messages deliverable, one portion per queue. If more are due, the timer fires again at once.
+    /// Makes due scheduled messages deliverable. If the work budget ends first, the timer fires again at once.
     pub(crate) fn release_scheduled(&mut self, now: Now) {
+        let portion = SCHEDULE_PORTION.min(self.state.work.portion());
         let due = self.alarms.range(..=(now.wall, QueueId(u64::MAX)));
-        let queues: Vec<QueueId> = due.map(|(_, queue)| *queue).collect();
+        let queues: Vec<QueueId> = due.map(|(_, queue)| *queue).take(portion).collect();
         for id in queues {
             if let Some(queue) = self.state.queues.get_mut(id) {
-                queue.release_due(now.wall, SCHEDULE_PORTION);
+                let released = queue.release_due(now.wall, portion);
+                self.state.work.spend_each(1 + 2 * released);
             }
             self.mark_dirty(id);
             self.set_alarm(id);
+            if self.is_exhausted() {
+                return;
+            }
         }
     }
 }

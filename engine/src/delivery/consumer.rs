@@ -24,6 +24,7 @@ use crate::queue::consumer::{Consumer, Settled};
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
 use crate::turn::Turn;
+use crate::work::BINDING;
 
 impl Consumers {
     /// Opens a consumer and replies. Delivery starts once the client's records are durable.
@@ -35,6 +36,7 @@ impl Consumers {
         open: &ConsumerOpen,
         turn: &mut Turn<'_>,
     ) {
+        router.cx.spend(BINDING);
         let ticket = open.ticket;
         if let Err(refusal) = admit_subscription(&router.cx, from, open) {
             return router.cx.answer(from, Some(ticket), Err(refusal), turn);
@@ -241,6 +243,7 @@ pub(crate) fn close_consumer(
     let Some(queue_id) = client.and_then(|client| client.consumers.remove(&key.1)) else {
         return;
     };
+    router.cx.spend(BINDING);
     router.advise_of_closed_consumer(key, turn);
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;

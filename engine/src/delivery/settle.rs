@@ -8,11 +8,13 @@ use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 use super::redelivery::{dead_letter, dead_letter_because, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::queue::consumer::Settled;
 use crate::queue::tally::Departure;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
+use crate::session::transaction::Operation;
 use crate::turn::Turn;
 
 /// Applies a consumer's outcome outside a transaction.
@@ -156,8 +158,41 @@ pub(crate) fn settle_in_rolled_back_branch(
 }
 
 /// Applies an outcome to messages that were taken from their consumer. `confirmed`: the client waits until it is
-/// durable.
+/// durable. What exceeds the work budget is left for later turns.
 pub(crate) fn settle_messages(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue: QueueId,
+    messages: &[MessageId],
+    outcome: Outcome,
+    confirmed: bool,
+    turn: &mut Turn<'_>,
+) {
+    let mut portions = messages.chunks(router.cx.state.work.portion());
+    for portion in portions.by_ref() {
+        settle_portion(router, from, queue, portion, outcome, confirmed, turn);
+        if router.cx.is_exhausted() {
+            break;
+        }
+    }
+    if portions.len() == 0 {
+        return;
+    }
+    let operation = |messages: &[MessageId]| Operation::Settle {
+        queue,
+        messages: messages.to_vec(),
+        outcome,
+    };
+    let returns = matches!(outcome, Outcome::Released | Outcome::Failed);
+    router.cx.defer_settlements(Settlements {
+        from,
+        operations: Vec::from_iter(portions.map(operation)).into_iter(),
+        kind: SettlementKind::Apply { confirmed },
+        suspended: Vec::from_iter(returns.then_some(queue)),
+    });
+}
+
+fn settle_portion(
     router: &mut Router,
     from: Option<ConnectionId>,
     queue: QueueId,

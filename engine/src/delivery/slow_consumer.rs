@@ -49,7 +49,9 @@ impl Consumers {
         let now = turn.now.monotonic;
         while let Some((at, id)) = self.slow_checks.due.first().copied()
             && at <= now
+            && !router.cx.is_exhausted()
         {
+            router.cx.spend(2);
             self.slow_checks.due.remove(&(at, id));
             let waiting = router.cx.state.message_count(id);
             let settings = slow_consumer_settings(&router.cx, id);

@@ -17,9 +17,10 @@ use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
 use crate::queue_operation::update::{reset_group, update_queue};
+use crate::storage::Level;
 use crate::storage::file::File;
-use crate::storage::record::Heuristic;
 use crate::storage::record::merged::Progress;
+use crate::storage::record::{Heuristic, Record};
 use crate::transaction::conclude::end_branch_heuristically;
 use crate::turn::Turn;
 
@@ -94,6 +95,11 @@ impl Engine {
         self.management.set_backup_state(backup);
     }
 
+    /// Sets the highest format level that the other broker of the pair supports.
+    pub fn set_pair_level(&mut self, level: Level) {
+        self.transactions.large_commits.set_level(level);
+    }
+
     /// Takes the pending requests that the node or the host must carry out.
     pub fn take_node_requests(&mut self) -> Vec<NodeRequest> {
         self.management.take_node_requests()
@@ -118,7 +124,12 @@ impl Engine {
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
+        let is_branch = matches!(item, Item::Record(Record::Prepared(_)));
         merge_item(&mut self.router, target, item, body, turn);
+        if is_branch {
+            let commits = &mut self.transactions.large_commits;
+            commits.resume(&self.router.cx, false);
+        }
     }
 
     /// Unpins a message group from its consumer, or all groups if `group` is `None`.

@@ -38,36 +38,86 @@ impl Engine {
         self.router.notify_of_failed_login(client, user, turn);
     }
 
-    /// Removes a connection: rolls back its open transactions and returns its unsettled deliveries to their queues.
+    /// Removes a connection after its deferred commands: rolls back its open transactions and returns its unsettled
+    /// deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        let is_known = self.router.cx.clients.contains_key(client);
+        let must_wait = is_known && self.deferred.must_wait(&self.router.cx, client);
+        if must_wait || !self.close_connection(client, turn) && is_known {
+            self.deferred.push_disconnection(client);
+        }
+    }
+
+    /// Closes a connection. Returns false if the work budget ended first or its jobs go on; another call continues.
+    pub(super) fn close_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
+        let is_released = match self.router.cx.client_session_of(client) {
+            // The next connection of an MQTT client may take the same queues as soon as this one has left the session.
+            Some(_) => {
+                self.close_surplus_consumers(client, turn)
+                    && self.unmetered(|engine| engine.release_connection(client, turn))
+            }
+            None => self.release_connection(client, turn),
+        };
+        let is_closed = is_released && self.router.cx.jobs_of(client) == 0;
+        if is_closed {
+            self.remove_connection(client, turn);
+        }
+        is_closed
+    }
+
+    /// Closes consumers until few enough are left for one step. Returns false if the work budget ended first.
+    fn close_surplus_consumers(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
+        const AT_ONCE: usize = 256;
+        while let Some(state) = self.router.cx.clients.get(client)
+            && state.consumers.len() > AT_ONCE
+            && let Some((&id, _)) = state.consumers.last_key_value()
+        {
+            if self.router.cx.is_exhausted() {
+                return false;
+            }
+            close_consumer(&mut self.router, (client, id), true, turn);
+        }
+        true
+    }
+
+    /// Ends a connection's transactions, consumers, transfers and temporary queues. Returns false if the work budget ended
+    /// first.
+    fn release_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
+        let state = self.router.cx.clients.get_mut(client);
+        if !state.is_some_and(|state| std::mem::replace(&mut state.is_closing, true)) {
+            self.begin_release(client, turn);
+        }
+        if !self.close_consumers(client, None, true, turn) {
+            return false;
+        }
+        self.large
+            .abort_uploads(&mut self.router.cx, client, None, turn);
+        close_downloads(&mut self.router.cx, client);
+        self.router.delete_temporary(client, turn)
+    }
+
+    fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        self.router.cx.spend(2);
         self.mqtt_sessions
             .disconnect_session(&mut self.router, client, turn);
         self.router.cx.audit_connection(client, false, turn);
         let Some(state) = self.router.cx.clients.get(client) else {
             return;
         };
-        let transactions: Vec<_> = state.transactions.keys().copied().collect();
-        let consumers: Vec<_> = state.consumers.keys().copied().collect();
-        for transaction in transactions {
-            self.transactions.rollback_transaction(
-                &mut self.router,
-                client,
-                transaction,
-                None,
-                turn,
-            );
+        for id in Vec::from_iter(state.transactions.keys().copied()) {
+            self.transactions
+                .rollback_transaction(&mut self.router, client, id, None, turn);
         }
         self.transactions
             .lose_branches(&mut self.router, client, None, turn);
         self.termini
             .leave_termini(&mut self.router, client, None, true, turn);
-        for consumer in consumers {
-            close_consumer(&mut self.router, (client, consumer), true, turn);
+    }
+
+    fn remove_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        if !self.router.cx.clients.contains_key(client) {
+            return;
         }
-        self.large
-            .abort_uploads(&mut self.router.cx, client, None, turn);
-        close_downloads(&mut self.router.cx, client);
-        self.router.delete_temporary(client, turn);
         self.router.advise_of_disconnection(client, turn);
         self.connection_names.forget(client);
         self.router.flow.forget_credit_requests(client);
@@ -94,7 +144,11 @@ impl Engine {
         let user = self.router.cx.user_of(from, session);
         if let Some(former) = self.connection_names.claim(from, (user, name)) {
             turn.events.push((former, Event::Stopping));
-            self.disconnected(former, turn);
+            // The client's next commands need the former connection's consumers and names, and it repeats what was not
+            // answered there.
+            self.deferred.forget(former);
+            self.unmetered(|engine| engine.release_connection(former, turn));
+            self.remove_connection(former, turn);
         }
     }
 

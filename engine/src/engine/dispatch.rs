@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Dispatch at the end of a turn, alternating with depaging and expiry.
 
+use hind_model::id::QueueId;
+
 use super::Engine;
+use crate::capacity::release_capacity;
+use crate::context::Context;
 use crate::delivery::redelivery::expire_message;
+use crate::queue::dispatch::RoundLimits;
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
@@ -10,7 +15,7 @@ use crate::state::State;
 use crate::turn::Turn;
 
 /// How often a turn repeats dispatch for what the previous round has made deliverable.
-const ROUNDS: usize = 4;
+const ROUNDS: u64 = 4;
 
 impl Engine {
     /// Dispatches, and expires what dispatch has found expired. An expired message may be delivered from its expiry address
@@ -18,15 +23,27 @@ impl Engine {
     pub(super) fn dispatch_rounds(&mut self, turn: &mut Turn<'_>) {
         for _ in 0..ROUNDS {
             self.dispatch(turn);
-            let other_reads = self.other_page_reads();
-            let depaged = self.depager.depage(&mut self.router.cx, other_reads, turn);
-            if self.router.cx.expired.is_empty() && !depaged {
+            let (other_reads, cx) = (self.other_page_reads(), &mut self.router.cx);
+            // Depaging has a budget of its own, or busy queues would keep it from running.
+            let left = cx.state.work.allow(cx.state.work.budget() / ROUNDS);
+            let depaged = self.depager.depage(cx, other_reads, turn);
+            cx.state.work.allow(left);
+            if cx.expired.is_empty() && !depaged || cx.is_exhausted() {
                 break;
             }
-            for (queue, message) in std::mem::take(&mut self.router.cx.expired) {
-                expire_message(&mut self.router, queue, message, turn);
-            }
+            self.expire_found(turn);
         }
+    }
+
+    /// Moves the messages that dispatch or the scan has found expired.
+    pub(super) fn expire_found(&mut self, turn: &mut Turn<'_>) {
+        while !self.router.cx.is_exhausted()
+            && let Some((queue, message)) = self.router.cx.expired.pop_front()
+        {
+            self.router.cx.spend(2);
+            expire_message(&mut self.router, queue, message, turn);
+        }
+        release_capacity(&mut self.router.cx.expired);
     }
 
     /// Page reads under way for browsers and bulk operations.
@@ -34,41 +51,60 @@ impl Engine {
         self.consumers.browser_reads() + self.management.bulk_reads()
     }
 
-    /// Delivers ready messages to consumers with credit, one portion per queue.
+    /// Dispatches from the marked queues, each once. It starts where the budget last ended, so that every queue has its turn.
     fn dispatch(&mut self, turn: &mut Turn<'_>) {
-        let cx = &mut self.router.cx;
-        let limit = cx.settings.limits.unsettled;
-        for id in std::mem::take(&mut cx.dirty) {
-            let State {
-                queues,
-                client_sessions,
-                ..
-            } = &mut cx.state;
-            let Some(queue) = queues.get_mut(id) else {
-                continue;
+        for _ in 0..self.router.cx.dirty.len() {
+            let cx = &mut self.router.cx;
+            if cx.is_exhausted() {
+                return;
+            }
+            let next = cx.dirty.range(self.next_to_dispatch..).next();
+            let Some(&id) = next.or_else(|| cx.dirty.first()) else {
+                break;
             };
-            let before = turn.events.len();
-            let dispatched = queue.dispatch(turn.now.wall, limit, client_sessions, turn.events);
-            if cx.settings.audit.message {
-                cx.audit_delivered(id, before, &dispatched.packets, turn);
-            }
-            let expired = dispatched.expired.into_iter();
-            cx.expired.extend(expired.map(|message| (id, message)));
-            cx.commit(None, &dispatched.records, false, turn);
-            deliver_packets(cx, dispatched.packets, turn);
-            if !dispatched.sent.is_empty() {
-                let why = Departure::Acknowledged;
-                remove_messages(cx, None, id, &dispatched.sent, why, false, turn);
-            }
-            if !dispatched.replaced.is_empty() {
-                let why = Departure::Replaced;
-                remove_messages(cx, None, id, &dispatched.replaced, why, false, turn);
-            }
-            if dispatched.unfinished {
-                cx.dirty.insert(id);
-            } else if !cx.state.pages.is_empty() {
-                cx.to_depage.insert(id);
-            }
+            cx.dirty.remove(&id);
+            self.next_to_dispatch = QueueId(id.0 + 1);
+            dispatch_from(cx, id, turn);
         }
+        self.next_to_dispatch = QueueId(0);
+    }
+}
+
+/// Delivers one portion of a queue's ready messages to consumers with credit.
+fn dispatch_from(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
+    let limits = RoundLimits {
+        unsettled: cx.settings.limits.unsettled,
+        deliveries: cx.state.work.portion(),
+    };
+    let State {
+        queues,
+        client_sessions,
+        ..
+    } = &mut cx.state;
+    let Some(queue) = queues.get_mut(id) else {
+        return;
+    };
+    let before = turn.events.len();
+    let dispatched = queue.dispatch(turn.now.wall, limits, client_sessions, turn.events);
+    cx.state.work.spend_each(1 + dispatched.examined);
+    if cx.settings.audit.message {
+        cx.audit_delivered(id, before, &dispatched.packets, turn);
+    }
+    let expired = dispatched.expired.into_iter();
+    cx.expired.extend(expired.map(|message| (id, message)));
+    cx.commit(None, &dispatched.records, false, turn);
+    deliver_packets(cx, dispatched.packets, turn);
+    if !dispatched.sent.is_empty() {
+        let why = Departure::Acknowledged;
+        remove_messages(cx, None, id, &dispatched.sent, why, false, turn);
+    }
+    if !dispatched.replaced.is_empty() {
+        let why = Departure::Replaced;
+        remove_messages(cx, None, id, &dispatched.replaced, why, false, turn);
+    }
+    if dispatched.unfinished {
+        cx.dirty.insert(id);
+    } else if !cx.state.pages.is_empty() {
+        cx.to_depage.insert(id);
     }
 }

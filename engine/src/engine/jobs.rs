@@ -6,10 +6,17 @@ use hind_model::time::{Instant, Now};
 use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
+use crate::transaction::end::continue_settlements;
 use crate::turn::Turn;
 
 /// All jobs, in the order in which they run.
 const JOBS: &[Job] = &[
+    // Effects that the gate could not release in one turn; see `GATE`.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.gate().lags()),
+        deadline: |engine, now| at_once(engine.gate().lags(), now),
+        run: Engine::release_held,
+    },
     // Scheduled delivery.
     Job {
         trigger: Trigger::Timer,
@@ -63,14 +70,55 @@ const JOBS: &[Job] = &[
     // `message-expiry-scan-period`
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, _| engine.expiry_scan,
-        run: Engine::run_expiry_scan,
+        deadline: |engine, _| engine.scans.expiry_due,
+        run: |Engine { scans, router, .. }, turn| scans.run_expiry_scan(router, turn),
     },
     // `address-queue-scan-period`
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, _| engine.address_scan,
-        run: Engine::run_address_scan,
+        deadline: |engine, _| engine.scans.address_due,
+        run: |Engine { scans, router, .. }, turn| scans.run_address_scan(router, turn),
+    },
+    // Settlements and rollbacks of many messages.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.settlements.is_empty()),
+        deadline: |engine, now| at_once(!engine.router.cx.settlements.is_empty(), now),
+        run: |engine, turn| continue_settlements(&mut engine.router, turn),
+    },
+    // Large commits.
+    Job {
+        trigger: Trigger::EndOfTurn(can_commit),
+        deadline: |engine, now| at_once(can_commit(engine), now),
+        run: |engine, turn| {
+            engine
+                .transactions
+                .large_commits
+                .step(&mut engine.router, turn)
+        },
+    },
+    // Addresses that are deleted with many queues.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.router.is_deleting_addresses()),
+        deadline: |engine, now| at_once(engine.router.is_deleting_addresses(), now),
+        run: |engine, turn| engine.router.continue_deletion(turn),
+    },
+    // A reload, or a changed address setting.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.router.is_deploying()),
+        deadline: |engine, now| at_once(engine.router.is_deploying(), now),
+        run: |engine, turn| engine.router.continue_deployment(turn),
+    },
+    // Management lists, and replies that wait for one of the jobs above.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.router.cx)),
+        deadline: |engine, now| at_once(engine.management.can_reply(&engine.router.cx), now),
+        run: |engine, turn| engine.management.continue_replies(&mut engine.router, turn),
+    },
+    // Deferred commands and disconnections.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.deferred.is_ready(&engine.router.cx)),
+        deadline: |engine, now| at_once(engine.deferred.is_ready(&engine.router.cx), now),
+        run: Engine::continue_deferred,
     },
     // Retained messages for new subscriptions.
     Job {
@@ -117,6 +165,12 @@ const JOBS: &[Job] = &[
                 .state
                 .clear_deleted_backlog(turn.storage.live())
         },
+    },
+    // Expired messages that dispatch has had no budget for.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.expired.is_empty()),
+        deadline: |engine, now| at_once(!engine.router.cx.expired.is_empty(), now),
+        run: Engine::expire_found,
     },
     // Dispatch and depaging.
     Job {
@@ -182,6 +236,19 @@ const JOBS: &[Job] = &[
     },
 ];
 
+/// The place in [`JOBS`] of the gate's job, whose budget [`Engine::durable`] shares.
+pub(super) const GATE: usize = 0;
+
+/// The units of work that each of the [`JOBS`] has used in this turn.
+#[derive(Debug)]
+pub(super) struct JobUsage([u64; JOBS.len()]);
+
+impl Default for JobUsage {
+    fn default() -> Self {
+        Self([0; JOBS.len()])
+    }
+}
+
 /// When a [`Job`] runs.
 enum Trigger {
     /// In [`Engine::expire`], after any deadline has passed. The job checks its own.
@@ -209,11 +276,24 @@ impl Engine {
             .min()
     }
 
+    /// Starts a turn in which the commands, and each background job, may use `budget` units of [work](crate::work). The
+    /// rest is left for later turns, which [`Engine::deadline`] asks for. An engine without this call has no budget.
+    pub fn begin_turn(&mut self, budget: u64) {
+        self.router.cx.state.work.begin_turn(budget);
+        self.usage = JobUsage::default();
+        self.deferred.pay_debts(budget);
+    }
+
+    /// The units of [work](crate::work) that the engine has done.
+    pub fn work_done(&self) -> u64 {
+        self.router.cx.state.work.done()
+    }
+
     /// Runs the timers, after a deadline has passed.
     pub fn expire(&mut self, turn: &mut Turn<'_>) {
-        for job in JOBS {
+        for (place, job) in JOBS.iter().enumerate() {
             if matches!(job.trigger, Trigger::Timer) {
-                (job.run)(self, turn);
+                self.run_job(place, turn);
             }
         }
     }
@@ -223,12 +303,50 @@ impl Engine {
         if self.failed {
             return;
         }
-        for job in JOBS {
+        for (place, job) in JOBS.iter().enumerate() {
             if matches!(job.trigger, Trigger::EndOfTurn(has_work) if has_work(self)) {
-                (job.run)(self, turn);
+                self.run_job(place, turn);
             }
         }
     }
+
+    /// Runs a job, unless it has used its budget in an earlier call of this turn and asks for another turn anyway.
+    fn run_job(&mut self, place: usize, turn: &mut Turn<'_>) {
+        let job = &JOBS[place];
+        let is_due = |at: Instant| at <= turn.now.monotonic;
+        let is_spent = self.usage.0[place] >= self.router.cx.state.work.budget();
+        if !(is_spent && (job.deadline)(self, turn.now).is_some_and(is_due)) {
+            self.metered(place, |engine| (job.run)(engine, turn));
+        }
+    }
+
+    /// Runs `action` with what is left of a job's budget.
+    pub(super) fn metered(&mut self, job: usize, action: impl FnOnce(&mut Self)) {
+        let work = &mut self.router.cx.state.work;
+        let allowed = work.budget().saturating_sub(self.usage.0[job]);
+        let (left, before) = (work.allow(allowed), work.done());
+        action(self);
+        let work = &mut self.router.cx.state.work;
+        self.usage.0[job] += work.done() - before;
+        work.allow(left);
+    }
+
+    /// Runs work that must not be interrupted. It still counts against the caller's budget.
+    pub(super) fn unmetered<T>(&mut self, action: impl FnOnce(&mut Self) -> T) -> T {
+        let work = &mut self.router.cx.state.work;
+        let (left, before) = (work.allow(u64::MAX), work.done());
+        let result = action(self);
+        let work = &mut self.router.cx.state.work;
+        work.allow(left.saturating_sub(work.done() - before));
+        result
+    }
+}
+
+fn can_commit(engine: &Engine) -> bool {
+    engine
+        .transactions
+        .large_commits
+        .is_ready(&engine.router.cx)
 }
 
 fn at_once(has_work: bool, now: Now) -> Option<Instant> {

@@ -25,6 +25,5 @@ impl Engine {
             .reopen_changed_acceptors(&self.router.cx, &before.management.acceptors);
         self.router.cx.forget_grants();
         self.router.redeploy_all(turn);
-        turn.notices.push(Notice::Reconfigured);
     }
 }

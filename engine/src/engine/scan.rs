@@ -1,55 +1,86 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The periodic scans for expired messages and for unused addresses and queues.
 
-use std::time::Duration;
+use hind_model::id::QueueId;
+use hind_model::time::Instant;
 
-use super::Engine;
 use crate::paging::depage::scan_expired_pages;
+use crate::routing::Router;
+use crate::routing::auto_delete::ScanPosition;
 use crate::turn::Turn;
 
-/// The maximum number of messages that one scan expires per queue.
-const EXPIRY_PORTION: usize = 256;
+/// The maximum number of messages that one turn finds on one queue.
+const EXPIRY_PORTION: usize = 1_024;
 
-impl Engine {
-    /// Runs the scan for expired messages if its period has passed.
-    pub(super) fn run_expiry_scan(&mut self, turn: &mut Turn<'_>) {
+/// When each scan runs next, and where it continues if a turn has left it unfinished.
+#[derive(Debug, Default)]
+pub(super) struct Scans {
+    pub expiry_due: Option<Instant>,
+    expiry_after: QueueId,
+    pub address_due: Option<Instant>,
+    address_position: ScanPosition,
+}
+
+impl Scans {
+    /// Schedules the first scans.
+    pub fn start(&mut self, router: &Router, now: Instant) {
+        let settings = &router.cx.settings;
+        self.expiry_due = settings.expiry_scan_period.map(|it| now.after(it));
+        self.address_due = settings.address_queue_scan_period.map(|it| now.after(it));
+    }
+
+    /// Runs the scan for expired messages if it is due.
+    pub fn run_expiry_scan(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        if self.expiry_scan.is_some_and(|at| at <= now) {
-            let period = self.router.cx.settings.expiry_scan_period;
-            self.expiry_scan = period.map(|period| now.after(period));
-            self.scan_expired(turn);
+        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(router, turn) {
+            let period = router.cx.settings.expiry_scan_period;
+            self.expiry_due = period.map(|period| now.after(period));
+            self.expiry_after = QueueId(0);
         }
     }
 
-    /// Runs the scan for unused addresses and queues if its period has passed.
-    pub(super) fn run_address_scan(&mut self, turn: &mut Turn<'_>) {
+    /// Runs the scan for unused addresses and queues if it is due.
+    pub fn run_address_scan(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        if self.address_scan.is_some_and(|at| at <= now) {
-            let period = self.router.cx.settings.address_queue_scan_period;
-            self.address_scan = period.map(|period| now.after(period));
-            self.router.delete_unused(turn);
+        if self.address_due.is_none_or(|at| at > now) {
+            return;
+        }
+        let next = router.delete_unused(self.address_position, turn);
+        self.address_position = next.unwrap_or_default();
+        if next.is_none() {
+            let period = router.cx.settings.address_queue_scan_period;
+            self.address_due = period.map(|period| now.after(period));
         }
     }
 
-    fn scan_expired(&mut self, turn: &mut Turn<'_>) {
-        for id in self.router.cx.state.queues.ids() {
-            let sessions = &self.router.cx.state.client_sessions;
-            let Some(queue) = self.router.cx.state.queues.get_mut(id) else {
-                continue;
-            };
-            let expired = queue.expired(turn.now.wall, EXPIRY_PORTION, sessions);
-            if expired.len() == EXPIRY_PORTION {
-                // More may have expired: continue in the next turn instead of the next period.
-                self.expiry_scan = Some(turn.now.monotonic.after(Duration::from_millis(1)));
-            }
-            for message in expired {
-                queue.hold(message);
-                self.router.cx.expired.push((id, message));
-            }
+    /// Returns whether the scan has reached its end.
+    fn scan_expired(&mut self, router: &mut Router, turn: &mut Turn<'_>) -> bool {
+        let cx = &mut router.cx;
+        if !cx.expired.is_empty() {
+            // The scan would find these again.
+            return false;
         }
-        if self.router.expire_retained(turn) {
-            self.expiry_scan = Some(turn.now.monotonic.after(Duration::from_millis(1)));
+        let portion = EXPIRY_PORTION.min(cx.state.work.portion());
+        while let Some(queue) = cx.state.queues.next_after(self.expiry_after) {
+            if cx.is_exhausted() {
+                return false;
+            }
+            let id = queue.id();
+            let expired = queue.expired(turn.now.wall, portion, &cx.state.client_sessions);
+            cx.state.work.spend_each(1 + 4 * expired.len());
+            if let Some(queue) = cx.state.queues.get_mut(id) {
+                expired.iter().for_each(|message| queue.hold(*message));
+            }
+            cx.expired.extend(expired.iter().map(|it| (id, *it)));
+            if expired.len() == portion {
+                return false;
+            }
+            self.expiry_after = id;
         }
-        scan_expired_pages(&mut self.router.cx, turn.now.wall);
+        if router.expire_retained(turn) {
+            return false;
+        }
+        scan_expired_pages(&mut router.cx, turn.now.wall);
+        true
     }
 }

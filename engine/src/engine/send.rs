@@ -185,7 +185,9 @@ impl Engine {
                     let event = Event::Detached(key.1, refusal);
                     self.router.cx.send_event(key.0, event, turn);
                 }
-                Close::Session(client, id) => self.close_session(client, id, false, turn),
+                Close::Session(client, id) => {
+                    self.unmetered(|engine| engine.close_session(client, id, false, turn));
+                }
             }
         }
         self.management

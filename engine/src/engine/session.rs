@@ -3,9 +3,11 @@
 
 use hind_model::command::{Metadata, SessionCommand};
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId};
+use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 
 use super::Engine;
+use super::deferred::ClosingSession;
+use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
@@ -38,32 +40,36 @@ impl Engine {
         self.router.notify_of_session(from, id, true, turn);
     }
 
-    /// Closes a session: rolls back its open transactions, closes its consumers and aborts its uploads.
+    /// Closes a session and replies, now or in later turns.
+    pub(super) fn close_session_for_client(
+        &mut self,
+        from: ConnectionId,
+        session: ClosingSession,
+        turn: &mut Turn<'_>,
+    ) {
+        match self.close_session(from, session.id, session.lost, turn) {
+            true => self.router.cx.answer(from, session.ticket, Ok(()), turn),
+            false => self.deferred.continue_closing(from, session),
+        }
+    }
+
+    /// Closes a session: rolls back its open transactions, closes its consumers and aborts its uploads. Returns false if the
+    /// work budget ended first; another call continues.
     pub(super) fn close_session(
         &mut self,
         from: ConnectionId,
         id: SessionId,
         lost: bool,
         turn: &mut Turn<'_>,
-    ) {
+    ) -> bool {
         let Some(client) = self.router.cx.clients.get(from) else {
-            return;
+            return true;
         };
         let open = client
             .transactions
             .iter()
             .filter(|(_, transaction)| transaction.session == id);
         let transactions: Vec<_> = open.map(|(id, _)| *id).collect();
-        let of_session = |consumer: &ConsumerId, queue: &QueueId| {
-            let queue = self.router.cx.state.queues.get(*queue);
-            queue.and_then(|queue| queue.session_of((from, *consumer))) == Some(id)
-        };
-        let consumers: Vec<_> = client
-            .consumers
-            .iter()
-            .filter(|(c, q)| of_session(c, q))
-            .map(|(c, _)| *c)
-            .collect();
         for transaction in transactions {
             self.transactions
                 .rollback_transaction(&mut self.router, from, transaction, None, turn);
@@ -74,8 +80,8 @@ impl Engine {
         }
         self.termini
             .leave_termini(&mut self.router, from, Some(id), lost, turn);
-        for consumer in consumers {
-            close_consumer(&mut self.router, (from, consumer), lost, turn);
+        if !self.close_consumers(from, Some(id), lost, turn) {
+            return false;
         }
         self.large
             .abort_uploads(&mut self.router.cx, from, Some(id), turn);
@@ -89,6 +95,33 @@ impl Engine {
         if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
             self.metadata.forget(*session);
         }
+        true
+    }
+
+    /// Closes the consumers of a connection, or of one of its sessions. If the work budget ends first, stops the others so
+    /// that they do not receive what the closed ones return, and returns false.
+    pub(super) fn close_consumers(
+        &mut self,
+        from: ConnectionId,
+        session: Option<SessionId>,
+        lost: bool,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let mut next = ConsumerId(0);
+        while let Some((id, of)) = next_consumer(&self.router.cx, from, session, next) {
+            let cx = &mut self.router.cx;
+            if cx.is_exhausted() {
+                if let Some(of) = of
+                    && cx.session_mut(from, of).is_some_and(|it| !it.stopped)
+                {
+                    stop_consumers(cx, from, of, true);
+                }
+                return false;
+            }
+            close_consumer(&mut self.router, (from, id), lost, turn);
+            next = id;
+        }
+        true
     }
 
     /// Handles a command for an open session.
@@ -170,4 +203,19 @@ impl Engine {
         }
         Ok(())
     }
+}
+
+/// The first consumer from `first` on that belongs to the session, or to any; with its session.
+fn next_consumer(
+    cx: &Context,
+    client: ConnectionId,
+    session: Option<SessionId>,
+    first: ConsumerId,
+) -> Option<(ConsumerId, Option<SessionId>)> {
+    let consumers = cx.clients.get(client)?.consumers.range(first..);
+    let mut with_sessions = consumers.map(|(id, queue)| {
+        let queue = cx.state.queues.get(*queue);
+        (*id, queue.and_then(|it| it.session_of((client, *id))))
+    });
+    with_sessions.find(|(_, of)| session.is_none() || *of == session)
 }

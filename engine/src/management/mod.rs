@@ -14,6 +14,7 @@ pub(crate) mod divert;
 pub mod facts;
 mod message;
 pub mod operation;
+mod pending_reply;
 mod queue;
 mod relocate;
 pub mod request;
@@ -44,6 +45,7 @@ use audit::{End, audit_end, audit_request};
 use bulk_operation::{BulkOperation, Pending};
 use facts::{Backup, LockState, NodeRequest};
 use operation::Outcome;
+use pending_reply::{Content, PendingReply};
 use request::{Ask, Reply, Request};
 
 pub use hind_model::json;
@@ -74,6 +76,7 @@ pub(crate) struct Management {
     disk: (u64, u64),
     /// Bulk operations that can continue, in the order of their turns.
     bulk_operations: VecDeque<Pending>,
+    pending_replies: VecDeque<PendingReply>,
     /// Bulk operations that wait for a page read, by page and offset.
     awaiting_read: BTreeMap<(PageId, u64), Vec<Pending>>,
 }
@@ -100,6 +103,7 @@ pub(crate) struct Executed {
     reply: Option<Reply>,
     outcome: Outcome,
     deferred: Option<BulkOperation>,
+    list: Option<Box<dyn view::ListJob>>,
 }
 
 /// What an operation wants closed. Only the engine can do that, since it involves several subsystems.
@@ -205,6 +209,7 @@ impl Management {
                     reply,
                     outcome,
                     deferred,
+                    list: None,
                     closes,
                 }));
             }
@@ -219,6 +224,7 @@ impl Management {
             from,
             session,
             deferred: None,
+            list: None,
             closes: Vec::new(),
             is_truncated: false,
         };
@@ -228,6 +234,7 @@ impl Management {
             reply: reply.map(|reply| reply.truncated(call.is_truncated)),
             outcome,
             deferred: call.deferred,
+            list: call.list,
             closes: call.closes,
         }))
     }
@@ -249,6 +256,7 @@ impl Management {
             reply,
             outcome,
             deferred,
+            list,
             ..
         } = executed;
         if let Some(request) = &request {
@@ -273,7 +281,17 @@ impl Management {
             });
             return Ok(());
         }
-        send_reply(router, from, session, reply, outcome, turn)
+        if list.is_none() && router.cx.jobs_of(from) == 0 {
+            return send_reply(router, from, session, reply, outcome, turn);
+        }
+        router.cx.begin_job(Some(from));
+        self.pending_replies.push_back(PendingReply {
+            from,
+            session,
+            reply,
+            content: list.map_or(Content::Known(outcome), Content::List),
+        });
+        Ok(())
     }
 }
 

@@ -8,6 +8,7 @@ use hind_model::json::Json;
 use hind_model::time::Now;
 
 use super::bulk_operation::BulkOperation;
+use super::view::ListJob;
 use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::context::Context;
@@ -119,6 +120,8 @@ pub struct Call<'a, 't> {
     pub(crate) session: SessionId,
     /// A bulk operation that continues after this turn; the reply waits for it.
     pub(super) deferred: Option<BulkOperation>,
+    /// A list that continues after this turn; the reply waits for it.
+    pub(super) list: Option<Box<dyn ListJob>>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
     /// Consumers and sessions that the engine is to close before the reply.
@@ -159,6 +162,19 @@ pub struct Look<'a, T: ?Sized> {
     pub(super) cx: &'a Context,
     pub(crate) now: Now,
     pub(crate) at: &'a T,
+}
+
+impl<'a, T: ?Sized> Look<'a, T> {
+    /// Another resource or row, with the same state and time.
+    pub(super) fn on<U>(self, at: &'a U) -> Look<'a, U> {
+        Look {
+            management: self.management,
+            router: self.router,
+            cx: self.cx,
+            now: self.now,
+            at,
+        }
+    }
 }
 
 /// Written out, because a derive would require `T: Clone`.

@@ -8,7 +8,7 @@ use crate::routing::Router;
 use crate::storage::record::{Record, SettingKind, SettingRecord};
 use crate::turn::Turn;
 
-/// The maximum number of run-time settings: each is examined whenever an address is created.
+/// The maximum number of run-time settings: each change copies all of them.
 const SETTINGS_MAX: usize = 10_000;
 
 /// Stores a setting, replacing one of the same kind and name. The caller has validated its text.
@@ -35,7 +35,7 @@ pub(super) fn store_setting(
     };
     let unit = [Record::Setting(record)];
     router.cx.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, kind, name, turn);
+    apply_setting_change(router, from, kind, turn);
     Ok(())
 }
 
@@ -51,19 +51,20 @@ pub(super) fn remove_setting(
     };
     let unit = [Record::SettingRemoved(record.id)];
     router.cx.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, kind, name, turn);
+    apply_setting_change(router, from, kind, turn);
     true
 }
 
 /// Makes a changed setting take effect.
-fn apply_setting_change(router: &mut Router, kind: SettingKind, name: &str, turn: &mut Turn<'_>) {
+fn apply_setting_change(
+    router: &mut Router,
+    from: ConnectionId,
+    kind: SettingKind,
+    turn: &mut Turn<'_>,
+) {
     router.cx.settings = router.cx.state.settings();
     match kind {
-        SettingKind::Address => {
-            for id in router.cx.state.addresses_matching(name) {
-                router.deploy_retroactive(id, turn);
-            }
-        }
+        SettingKind::Address => router.apply_to_addresses(Some(from), turn),
         SettingKind::Security => router.cx.forget_grants(),
         SettingKind::Divert => {}
     }

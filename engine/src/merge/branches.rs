@@ -16,6 +16,7 @@ use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
 use crate::state::State;
+use crate::state::commit_part::CommitPart;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
 use crate::transaction::end::undo_operations;
@@ -196,17 +197,26 @@ fn adopt_acknowledgement(
     }));
 }
 
+/// The branches, without the parts of large commits that did not reach their commit point.
+fn mergeable(state: &State) -> impl Iterator<Item = &PreparedRecord> {
+    let commits = state.prepared.commit_parts();
+    let branches = state.prepared.iter().map(|(record, _)| record);
+    branches.filter(move |record| {
+        CommitPart::of(&record.xid).is_none_or(|part| commits[&part.commit].is_committed)
+    })
+}
+
 /// The ids of the branches that the target lacks or that were ended heuristically. They are sent in id order among the
 /// messages.
 pub(super) fn diverged_ids(state: &State, highest_id: u64) -> impl Iterator<Item = MessageId> + '_ {
-    let branches = state.prepared.iter().map(|(record, _)| record);
+    let branches = mergeable(state);
     let new = branches.filter(move |it| it.id.0 > highest_id || it.heuristic.is_some());
     new.map(|record| MessageId(record.id.0))
 }
 
 /// The messages that new branches have acknowledged; they are sent with their branch.
 pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
-    let branches = state.prepared.iter().map(|(record, _)| record);
+    let branches = mergeable(state);
     let new = branches.filter(|record| record.id.0 > highest_id);
     let acknowledged = new.flat_map(|record| record.acknowledged.iter().copied());
     acknowledged.collect()

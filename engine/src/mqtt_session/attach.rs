@@ -322,6 +322,9 @@ pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
     let sessions = &router.cx.state.client_sessions;
     for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
         run_session_timers(router, id, turn);
+        if router.cx.is_exhausted() {
+            return;
+        }
     }
 }
 

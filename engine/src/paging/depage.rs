@@ -77,8 +77,21 @@ impl Depager {
     ) -> bool {
         let reads_max = READS_MAX + other_reads;
         let mut given = false;
-        for id in std::mem::take(&mut cx.to_depage) {
+        for _ in 0..cx.to_depage.len() {
+            let next = cx.to_depage.range(self.next_to_depage..).next();
+            let Some(&id) = next.or_else(|| cx.to_depage.first()) else {
+                break;
+            };
+            cx.to_depage.remove(&id);
+            cx.spend(1);
             given |= self.depage_queue(cx, id, false, reads_max, turn);
+            self.next_to_depage = QueueId(id.0 + 1);
+            if cx.is_exhausted() {
+                break;
+            }
+        }
+        if !cx.is_exhausted() {
+            self.next_to_depage = QueueId(0);
         }
         self.retry_reads(reads_max, turn);
         while self.reads.len() < reads_max

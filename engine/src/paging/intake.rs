@@ -183,7 +183,7 @@ fn take_one(
         return;
     }
     if has_expired(cx, id, &record.message, turn.now.wall) {
-        cx.expired.push((id, message));
+        cx.expired.push_back((id, message));
     } else {
         cx.make_ready(id, message, turn.now);
     }

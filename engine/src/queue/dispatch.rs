@@ -44,6 +44,17 @@ pub struct Dispatched {
     pub replaced: Vec<MessageId>,
     /// Whether the round ended at its limit, so that there may be more to do.
     pub unfinished: bool,
+    /// How many messages and consumers it examined.
+    pub examined: usize,
+}
+
+/// The limits of a round of dispatching.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct RoundLimits {
+    /// The deliveries that one consumer may leave unsettled.
+    pub unsettled: usize,
+    /// The deliveries of the round.
+    pub deliveries: usize,
 }
 
 impl Queue {
@@ -51,36 +62,46 @@ impl Queue {
     pub(crate) fn dispatch(
         &mut self,
         wall: u64,
-        unsettled_max: usize,
+        limits: RoundLimits,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
     ) -> Dispatched {
         let mut dispatched = Dispatched::default();
         if !self.is_suspended() || self.try_end_dispatch_delay() {
-            self.deliver_ready(wall, unsettled_max, sessions, events, &mut dispatched);
+            self.deliver_ready(wall, limits, sessions, events, &mut dispatched);
         }
-        let may_lose = self.values.is_some() || self.options.ring_size.is_some();
-        if may_lose && !dispatched.unfinished {
+        if self.replaces_messages() && !dispatched.unfinished {
             self.take_replaced(&mut dispatched.replaced);
             self.take_surplus(&mut dispatched.replaced);
         }
         dispatched
     }
 
+    /// Whether [`Queue::dispatch`] has anything to do for a new message.
+    pub(crate) fn needs_dispatch(&self) -> bool {
+        !self.consumers.is_empty() || self.replaces_messages()
+    }
+
+    fn replaces_messages(&self) -> bool {
+        self.values.is_some() || self.options.ring_size.is_some()
+    }
+
     fn deliver_ready(
         &mut self,
         wall: u64,
-        unsettled_max: usize,
+        limits: RoundLimits,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
         dispatched: &mut Dispatched,
     ) {
         let mut budget = SCAN_BUDGET;
-        for _ in 0..DELIVERIES_MAX {
+        for _ in 0..DELIVERIES_MAX.min(limits.deliveries) {
             if self.ready.is_empty() && self.cursor.ahead.is_empty() {
                 return;
             }
-            let Some((key, id)) = self.next_pair(unsettled_max, &mut budget) else {
+            let next = self.next_pair(limits.unsettled, &mut budget);
+            dispatched.examined = SCAN_BUDGET - budget;
+            let Some((key, id)) = next else {
                 dispatched.unfinished = budget == 0;
                 return;
             };

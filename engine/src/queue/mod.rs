@@ -444,14 +444,15 @@ impl Queue {
         None
     }
 
-    /// Releases at most `limit` scheduled messages that are due.
-    pub(crate) fn release_due(&mut self, wall: u64, limit: usize) {
+    /// Releases at most `limit` scheduled messages that are due, and returns their number.
+    pub(crate) fn release_due(&mut self, wall: u64, limit: usize) -> usize {
         self.expire_dispatch_delay(wall);
         let due = self.scheduled.range(..=(wall, MessageId(u64::MAX)));
         let due: Vec<MessageId> = due.map(|(_, id)| *id).take(limit).collect();
-        for id in due {
-            self.release(id, wall);
+        for id in &due {
+            self.release(*id, wall);
         }
+        due.len()
     }
 
     /// Withdraws a message from delivery until [`Queue::release`].

@@ -12,6 +12,8 @@ pub(crate) struct Pauses {
     pub address: bool,
     /// A purge is in progress.
     pub purge: bool,
+    /// How many jobs are returning messages to the queue.
+    pub returning: u32,
     /// The queue waits for consumers, or for a group rebalance.
     pub dispatch_delay: bool,
 }

@@ -47,13 +47,15 @@ impl Purges {
         let places = delivering.iter().filter_map(|(_, place)| *place).collect();
         purge_pages(cx, id, PageId(u64::MAX), &places, turn);
         self.up_to.insert(id, last);
-        self.continue_purges(cx, turn);
+        if !cx.is_exhausted() {
+            self.continue_purges(cx, turn);
+        }
         count.saturating_sub(delivering.len() as u64)
     }
 
     /// Removes the next portion of messages.
     pub(crate) fn continue_purges(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        let mut left = PORTION;
+        let mut left = PORTION.min(cx.state.work.portion());
         while left > 0
             && let Some((id, up_to)) = self.up_to.pop_first()
         {
@@ -63,6 +65,8 @@ impl Purges {
             let portion = queue.to_purge(up_to, left);
             if portion.is_empty() {
                 queue.pauses.purge = false;
+                left -= 1;
+                cx.spend(1);
                 cx.mark_dirty(id);
                 continue;
             }

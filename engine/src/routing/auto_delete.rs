@@ -4,42 +4,75 @@
 use hind_model::id::{AddressId, QueueId};
 
 use super::Router;
+use crate::address::registry::Address;
 use crate::queue::Queue;
 use crate::turn::Turn;
 
+/// The position of a scan: first through all queues, then through all addresses.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum ScanPosition {
+    AfterQueue(QueueId),
+    AfterAddress(AddressId),
+}
+
+impl Default for ScanPosition {
+    fn default() -> Self {
+        Self::AfterQueue(QueueId(0))
+    }
+}
+
 impl Router {
-    /// Deletes the unused queues and addresses whose auto-delete settings allow it.
-    pub(crate) fn delete_unused(&mut self, turn: &mut Turn<'_>) {
-        let wall = turn.now.wall;
-        let lasts = |queue: &Queue| !queue.temporary && queue.owner.is_none();
-        let unused = |queue: &&Queue| lasts(queue) && self.queue_is_unused(queue, wall);
-        let queues = self.cx.state.queues.iter().filter(unused);
-        let queues: Vec<QueueId> = queues.map(Queue::id).collect();
-        for queue in queues {
-            self.delete_queue(None, queue, turn);
-        }
-        let unused = self.cx.state.addresses.iter().filter(|address| {
-            let since = address.unused_since.or(address
-                .settings
-                .auto_delete_addresses_skip_usage_check
-                .then_some(0));
-            let delay = u64::try_from(address.settings.auto_delete_addresses_delay.as_millis())
-                .unwrap_or(u64::MAX);
-            address.record.auto_created
-                && !address.configured
-                && address.settings.auto_delete_addresses
-                && address.queues.is_empty()
-                && !self.cx.state.has_deleted_backlog_of(address.record.id)
-                && since.is_some_and(|since| since.saturating_add(delay) <= wall)
-        });
-        let addresses: Vec<AddressId> = unused.map(|address| address.record.id).collect();
-        for address in addresses {
-            self.delete_address(None, address, turn);
+    /// Advances a scan by one queue or address. `None` at its end.
+    pub(super) fn next_binding(&mut self, position: ScanPosition) -> Option<ScanPosition> {
+        self.cx.spend(1);
+        let state = &self.cx.state;
+        let address = |after| state.addresses.next_after(after).map(|it| it.record.id);
+        match position {
+            ScanPosition::AfterQueue(after) => match state.queues.next_after(after) {
+                Some(queue) => Some(ScanPosition::AfterQueue(queue.id())),
+                None => address(AddressId(0)).map(ScanPosition::AfterAddress),
+            },
+            ScanPosition::AfterAddress(after) => address(after).map(ScanPosition::AfterAddress),
         }
     }
 
+    /// Deletes the unused queues and addresses whose auto-delete settings allow it. Returns where to continue if the work
+    /// budget ended first.
+    pub(crate) fn delete_unused(
+        &mut self,
+        mut position: ScanPosition,
+        turn: &mut Turn<'_>,
+    ) -> Option<ScanPosition> {
+        let wall = turn.now.wall;
+        while !self.cx.is_exhausted() {
+            position = self.next_binding(position)?;
+            match position {
+                ScanPosition::AfterQueue(id) => {
+                    let queue = self.cx.state.queues.get(id);
+                    if queue.is_some_and(|queue| self.queue_is_unused(queue, wall)) {
+                        self.delete_queue(None, id, turn);
+                    }
+                }
+                ScanPosition::AfterAddress(id) => {
+                    let address = self.cx.state.addresses.get(id);
+                    if address.is_some_and(|address| address_is_unused(address, wall)) {
+                        self.delete_address(None, id, turn);
+                    }
+                }
+            }
+        }
+        Some(position)
+    }
+
     fn queue_is_unused(&self, queue: &Queue, wall: u64) -> bool {
-        let Some(address) = self.cx.state.addresses.get(queue.address_id()) else {
+        let lasts = !queue.temporary && queue.owner.is_none();
+        let Some(address) = self
+            .cx
+            .state
+            .addresses
+            .get(queue.address_id())
+            .filter(|_| lasts)
+        else {
             return false;
         };
         let settings = &address.settings;
@@ -68,4 +101,17 @@ impl Router {
             && few
             && since.is_some_and(|since| since.saturating_add(delay) <= wall)
     }
+}
+
+fn address_is_unused(address: &Address, wall: u64) -> bool {
+    let settings = &address.settings;
+    let skips_check = settings.auto_delete_addresses_skip_usage_check;
+    let since = address.unused_since.or(skips_check.then_some(0));
+    let delay = settings.auto_delete_addresses_delay.as_millis();
+    let delay = u64::try_from(delay).unwrap_or(u64::MAX);
+    address.record.auto_created
+        && !address.configured
+        && settings.auto_delete_addresses
+        && address.queues.is_empty()
+        && since.is_some_and(|since| since.saturating_add(delay) <= wall)
 }

@@ -403,13 +403,7 @@ impl Router {
         let address = self.cx.state.addresses.named(name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let id = address.record.id;
-        for queue in address.queues.clone() {
-            self.delete_queue(Some(from), queue, turn);
-        }
-        // A temporary address was deleted with its last queue.
-        if self.cx.state.addresses.get(id).is_some() {
-            self.delete_address(Some(from), id, turn);
-        }
+        self.delete_address_and_queues(from, id, turn);
         Ok(())
     }
 }

@@ -32,6 +32,8 @@ impl Router {
             return chosen;
         }
         let reach = self.cx.state.addresses.reach(target.address);
+        // One unit covers a direct delivery, too.
+        self.cx.state.work.spend_each(reach.len());
         if !message.durable {
             chosen.volatile.reserve(reach.len());
         }

@@ -6,46 +6,128 @@ use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::settings::DeletionPolicy;
-use hind_model::id::{AddressId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::selector::Selector;
 
 use super::Router;
+use super::auto_delete::ScanPosition;
 use super::bindings::NewQueue;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
 use crate::notice::Notice;
+use crate::queue::Queue;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::turn::Turn;
 
+/// What the configuration has deployed, and the progress of applying a change to all addresses and queues.
+#[derive(Debug, Default)]
+pub(super) struct Deployment {
+    /// The addresses and queues that are marked as configured.
+    pub addresses: BTreeSet<AddressId>,
+    pub queues: BTreeSet<QueueId>,
+    step: Option<Step>,
+    /// Whether the pass also deletes what has left the configuration.
+    undeploys: bool,
+    /// The reloads whose end is to be logged.
+    reloads: usize,
+    /// The clients that wait for the end of the pass.
+    waiting: Vec<ConnectionId>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    /// Deploys the retroactive resources of the addresses after this one.
+    Retroactive(AddressId),
+    Undeploy(ScanPosition),
+}
+
 impl Router {
-    /// Creates the configured resources and the diverts that operators have stored, and deletes what has left the
+    /// Creates the configured resources and the diverts that operators have stored, and starts to delete what has left the
     /// configuration.
     pub(crate) fn deploy_all(&mut self, turn: &mut Turn<'_>) {
         self.deploy(turn);
         self.restore_diverts(turn);
-        for address in self.cx.state.addresses.ids() {
-            self.deploy_retroactive(address, turn);
-        }
-        self.undeploy(turn);
+        self.deployment.undeploys = true;
+        self.apply_to_addresses(None, turn);
     }
 
     /// Deploys a reloaded configuration as a restart would.
     pub(crate) fn redeploy_all(&mut self, turn: &mut Turn<'_>) {
         // Deployment creates all diverts again.
-        self.diverts = Diverts::new(self.cx.settings.wildcard);
-        for id in self.cx.state.addresses.ids() {
+        let former = std::mem::replace(&mut self.diverts, Diverts::new(self.cx.settings.wildcard));
+        for id in std::mem::take(&mut self.deployment.addresses) {
             if let Some(address) = self.cx.state.addresses.get_mut(id) {
                 address.configured = false;
             }
         }
-        for id in self.cx.state.queues.ids() {
+        for id in std::mem::take(&mut self.deployment.queues) {
             if let Some(queue) = self.cx.state.queues.get_mut(id) {
                 queue.configured = false;
             }
         }
+        self.deployment.reloads += 1;
         self.deploy_all(turn);
+        if !self.is_deploying() {
+            return;
+        }
+        // A retroactive address must not miss messages until the pass reaches it.
+        for divert in former.iter() {
+            if let Some(id) = self.cx.state.addresses.id(&divert.deployment.address) {
+                self.cx.state.refresh_settings_of(id);
+                self.deploy_retroactive(id, turn);
+            }
+        }
+    }
+
+    /// Starts a pass that applies changed address settings to all addresses. The client waits until it has ended.
+    pub(crate) fn apply_to_addresses(&mut self, from: Option<ConnectionId>, turn: &mut Turn<'_>) {
+        self.cx.begin_job(from);
+        self.deployment.waiting.extend(from);
+        self.deployment.step = Some(Step::Retroactive(AddressId(0)));
+        self.continue_deployment(turn);
+    }
+
+    /// Whether a pass is in progress.
+    pub(crate) fn is_deploying(&self) -> bool {
+        self.deployment.step.is_some()
+    }
+
+    /// Continues the pass until it or the work budget ends.
+    pub(crate) fn continue_deployment(&mut self, turn: &mut Turn<'_>) {
+        while let Some(step) = self.deployment.step {
+            if !self.cx.state.refresh_address_settings() || self.cx.is_exhausted() {
+                return;
+            }
+            self.deployment.step = match step {
+                Step::Retroactive(after) => self.deploy_next_retroactive(after, turn),
+                Step::Undeploy(position) => self.undeploy_next(position, turn).map(Step::Undeploy),
+            };
+        }
+        self.deployment.undeploys = false;
+        for _ in 0..std::mem::take(&mut self.deployment.reloads) {
+            turn.notices.push(Notice::Reconfigured);
+        }
+        for client in std::mem::take(&mut self.deployment.waiting) {
+            self.cx.end_job(Some(client), turn);
+        }
+    }
+
+    fn deploy_next_retroactive(&mut self, after: AddressId, turn: &mut Turn<'_>) -> Option<Step> {
+        self.cx.spend(1);
+        let Some(id) = self
+            .cx
+            .state
+            .addresses
+            .next_after(after)
+            .map(|it| it.record.id)
+        else {
+            let undeploy = Step::Undeploy(ScanPosition::default());
+            return self.deployment.undeploys.then_some(undeploy);
+        };
+        self.deploy_retroactive(id, turn);
+        Some(Step::Retroactive(id))
     }
 
     /// Creates the configured diverts, addresses and queues that do not exist yet.
@@ -68,6 +150,7 @@ impl Router {
                 );
             }
             let address = self.ensure_address(None, &deployment.name, &routing, false, turn);
+            self.deployment.addresses.insert(address);
             if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.configured = true;
                 let notice = Notice::AddressDeployed {
@@ -116,6 +199,7 @@ impl Router {
                 turn,
             ),
         };
+        self.deployment.queues.insert(id);
         if let Some(queue) = self.cx.state.queues.get_mut(id) {
             queue.configured = true;
         }
@@ -141,44 +225,34 @@ impl Router {
         }
     }
 
-    /// Deletes, with their messages, the queues and addresses that have left the configuration. As in Artemis, that
-    /// includes addresses that an operator or client created explicitly.
-    fn undeploy(&mut self, turn: &mut Turn<'_>) {
-        let addresses = self.cx.state.addresses.iter();
-        let gone: Vec<AddressId> = addresses
-            .filter(|address| is_gone(address))
-            .map(|address| address.record.id)
-            .collect();
-        let queues: Vec<QueueId> = self.undeployed_queues(&gone.iter().copied().collect());
-        for id in queues {
-            let queue = self.cx.state.queues.get(id);
-            let queue = queue.map(|queue| queue.name().clone());
-            turn.notices
-                .extend(queue.map(|queue| Notice::QueueUndeployed { queue }));
-            self.delete_queue(None, id, turn);
+    /// Deletes the next queue or address, with its messages, if it has left the configuration. As in Artemis, that
+    /// includes addresses that an operator or client created explicitly. `None` after the last.
+    fn undeploy_next(&mut self, after: ScanPosition, turn: &mut Turn<'_>) -> Option<ScanPosition> {
+        let position = self.next_binding(after)?;
+        let state = &self.cx.state;
+        match position {
+            ScanPosition::AfterQueue(id) => {
+                let queue = state.queues.get(id)?;
+                let address = state.addresses.get(queue.address_id());
+                if address.is_some_and(|address| is_gone(address) || has_left(queue, address)) {
+                    let queue = queue.name().clone();
+                    turn.notices.push(Notice::QueueUndeployed { queue });
+                    self.delete_queue(None, id, turn);
+                }
+            }
+            ScanPosition::AfterAddress(id) => {
+                let address = state.addresses.get(id)?;
+                // A client may have added a queue since the pass deleted the others.
+                if is_gone(address) && address.queues.is_empty() {
+                    let address = address.record.name.clone();
+                    let removed = [Record::AddressRemoved(id)];
+                    self.cx.commit(None, &removed, false, turn);
+                    self.undeploy_retroactive(&address, turn);
+                    turn.notices.push(Notice::AddressUndeployed { address });
+                }
+            }
         }
-        for id in gone {
-            let Some(address) = self.cx.state.addresses.get(id) else {
-                continue;
-            };
-            let address = address.record.name.clone();
-            self.cx
-                .commit(None, &[Record::AddressRemoved(id)], false, turn);
-            self.undeploy_retroactive(&address, turn);
-            turn.notices.push(Notice::AddressUndeployed { address });
-        }
-    }
-
-    /// The queues of the `gone` addresses, and the configuration-managed queues that have left the configuration.
-    fn undeployed_queues(&self, gone: &BTreeSet<AddressId>) -> Vec<QueueId> {
-        let queues = self.cx.state.queues.iter().filter(|queue| {
-            let of = self.cx.state.addresses.get(queue.address_id());
-            let forced =
-                of.is_some_and(|of| of.settings.config_delete_queues == DeletionPolicy::Force);
-            let left = queue.options.configuration_managed && !queue.configured && forced;
-            left || gone.contains(&queue.address_id())
-        });
-        queues.map(|queue| queue.id()).collect()
+        Some(position)
     }
 }
 
@@ -194,4 +268,10 @@ fn is_gone(address: &Address) -> bool {
     let made_by_use = address.record.auto_created || address.record.temporary;
     let forced = address.settings.config_delete_addresses == DeletionPolicy::Force;
     forced && !made_by_use && !address.configured
+}
+
+/// Whether a queue that the configuration created has left it, and is to be deleted.
+fn has_left(queue: &Queue, address: &Address) -> bool {
+    let forced = address.settings.config_delete_queues == DeletionPolicy::Force;
+    forced && queue.options.configuration_managed && !queue.configured
 }

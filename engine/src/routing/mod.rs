@@ -2,10 +2,11 @@
 //! Routing and bindings: the queues that a message goes to, and the creation and deletion of addresses and queues.
 
 mod advisory;
-mod auto_delete;
+pub(crate) mod auto_delete;
 pub(crate) mod bindings;
 mod choose;
 mod create_queue;
+mod delete_address;
 mod deploy;
 mod divert;
 mod named;
@@ -47,6 +48,7 @@ use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
+use deploy::Deployment;
 use divert::Diverted;
 use named::take_named;
 use presence::Presences;
@@ -71,6 +73,9 @@ pub(crate) struct Router {
     diverts: Diverts,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
+    /// Addresses whose queues are being deleted, each with the client that waits for it.
+    deletions: VecDeque<(ConnectionId, AddressId)>,
+    deployment: Deployment,
     presences: Presences,
     temporary: TemporaryWatch,
 }
@@ -102,6 +107,8 @@ impl Router {
             flow: FlowControl::default(),
             purges: Purges::default(),
             retroactive: VecDeque::new(),
+            deletions: VecDeque::new(),
+            deployment: Deployment::default(),
             presences: Presences::default(),
             temporary: TemporaryWatch::default(),
         }

@@ -83,6 +83,7 @@ impl Router {
         let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
         let both = [RoutingType::Anycast, RoutingType::Multicast];
         let address = self.ensure_address(None, &names.address, &both, false, turn);
+        self.deployment.addresses.insert(address);
         if let Some(address) = self.cx.state.addresses.get_mut(address) {
             address.configured = true;
         }
@@ -142,6 +143,7 @@ impl Router {
                 self.create_queue(None, new, turn)
             }
         };
+        self.deployment.queues.insert(id);
         if let Some(queue) = self.cx.state.queues.get_mut(id) {
             queue.configured = true;
         }

@@ -25,11 +25,21 @@ impl Router {
         }
     }
 
-    /// Deletes the temporary queues of a closed connection. Call it after the connection's consumers have closed.
-    pub(crate) fn delete_temporary(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        let client_of = self.cx.clients.get_mut(client);
-        let queues = client_of.map(|client| std::mem::take(&mut client.temporary));
-        for id in queues.unwrap_or_default() {
+    /// Deletes the temporary queues of a closed connection, whose consumers have closed. Returns false if the work budget
+    /// ended first.
+    pub(crate) fn delete_temporary(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
+        loop {
+            let is_exhausted = self.cx.is_exhausted();
+            let Some(of) = self.cx.clients.get_mut(client) else {
+                return true;
+            };
+            let Some(id) = of.temporary.first().copied() else {
+                return true;
+            };
+            if is_exhausted {
+                return false;
+            }
+            of.temporary.remove(&id);
             match self.cx.state.queues.get_mut(id) {
                 Some(queue) if queue.temporary && !queue.has_no_consumers() => queue.owner = None,
                 _ => self.delete_queue(Some(client), id, turn),
@@ -53,7 +63,8 @@ impl Router {
     /// Deletes the temporary addresses that the journal still holds after a restart.
     pub(crate) fn delete_temporary_addresses(&mut self, turn: &mut Turn<'_>) {
         let addresses = self.cx.state.addresses.iter();
-        let ids: Vec<_> = addresses.map(|address| address.record.id).collect();
+        let temporary = addresses.filter(|address| address.record.temporary);
+        let ids: Vec<_> = temporary.map(|address| address.record.id).collect();
         for id in ids {
             self.delete_temporary_address(None, id, turn);
         }

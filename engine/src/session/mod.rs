@@ -52,6 +52,8 @@ pub struct Client {
     pub(crate) associations: BTreeMap<TransactionId, Association>,
     /// Whether it has ever worked on an XA branch.
     pub(crate) has_branches: bool,
+    /// Whether it has ended, and is being closed over several turns.
+    pub(crate) is_closing: bool,
     /// Whether it has ever had a no-local consumer.
     pub no_local: bool,
     /// The position of its latest record. Its next reply waits until that is durable.

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The messages of deleted queues, which leave memory a portion per turn so that no turn is long.
 
-use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::id::{MessageId, QueueId};
 
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::Liveness;
 
-/// Messages that leave in one turn.
+/// Messages that leave at a time.
 const PORTION: usize = 2_048;
 
 impl State {
@@ -16,27 +16,32 @@ impl State {
         let id = queue.id();
         queue.clear_consumers();
         self.deleted_queues.insert(id, queue);
-        self.clear(id, PORTION, live);
-    }
-
-    /// Removes the next portion of messages.
-    pub(crate) fn clear_deleted_backlog(&mut self, live: &mut Liveness) {
-        if let Some(id) = self.deleted_queues.keys().next().copied() {
-            self.clear(id, PORTION, live);
+        // Recovery and a backup run no job that would remove the rest, and its records would keep their segments.
+        match self.counting {
+            true => self.clear(id, self.portion(), live),
+            false => self.clear(id, usize::MAX, live),
         }
     }
 
-    /// Removes all messages of the deleted queues of one address, or of all addresses.
-    pub(crate) fn clear_all_deleted_backlogs(
-        &mut self,
-        of: Option<AddressId>,
-        live: &mut Liveness,
-    ) {
-        let deleted_queues = self.deleted();
-        let wanted = deleted_queues.filter(|queue| of.is_none_or(|of| queue.address_id() == of));
-        for id in wanted.map(Queue::id).collect::<Vec<_>>() {
+    /// Removes the next messages: one portion of a long queue, or those of many short ones.
+    pub(crate) fn clear_deleted_backlog(&mut self, live: &mut Liveness) {
+        while let Some(id) = self.deleted_queues.keys().next().copied() {
+            self.clear(id, self.portion(), live);
+            if self.work.is_exhausted() || self.deleted_queues.contains_key(&id) {
+                return;
+            }
+        }
+    }
+
+    /// Removes all messages of the deleted queues.
+    pub(crate) fn clear_all_deleted_backlogs(&mut self, live: &mut Liveness) {
+        while let Some(id) = self.deleted_queues.keys().next().copied() {
             self.clear(id, usize::MAX, live);
         }
+    }
+
+    fn portion(&self) -> usize {
+        PORTION.min(self.work.portion())
     }
 
     fn clear(&mut self, id: QueueId, limit: usize, live: &mut Liveness) {
@@ -44,6 +49,7 @@ impl State {
             return;
         };
         let messages: Vec<MessageId> = queue.entries().map(|(id, _)| id).take(limit).collect();
+        self.work.spend_each(messages.len());
         for message in messages {
             let Some(entry) = queue.take(message) else {
                 continue;
@@ -67,11 +73,5 @@ impl State {
     /// Whether messages of deleted queues are still in memory.
     pub(crate) fn has_deleted_backlog(&self) -> bool {
         !self.deleted_queues.is_empty()
-    }
-
-    /// Whether a deleted queue of this address still has messages in memory.
-    pub(crate) fn has_deleted_backlog_of(&self, address: AddressId) -> bool {
-        let mut deleted_queues = self.deleted_queues.values();
-        deleted_queues.any(|queue| queue.address_id() == address)
     }
 }

@@ -29,6 +29,7 @@ impl State {
         attempts: u32,
         scheduled: u64,
     ) {
+        self.work.spend(1);
         let Some(on) = self.queues.get_mut(queue) else {
             return;
         };
@@ -44,6 +45,7 @@ impl State {
 
     /// Removes a message from a queue's memory.
     pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
+        self.work.spend(1);
         let on = self.queues.get_mut(queue)?;
         let address = on.address_id();
         let entry = on.take(message)?;
@@ -133,6 +135,15 @@ impl State {
         address.memory.subtract(weight(&entry.message));
         address.large_bytes -= entry.message.body.in_file();
         self.memory.subtract(weight(&entry.message));
+    }
+
+    /// Uncharges what is left of the deleted queues of an address that is being deleted. Those messages leave memory over
+    /// the next turns.
+    pub(super) fn uncharge_address(&mut self, id: AddressId) {
+        if let Some(address) = self.addresses.get(id) {
+            self.memory.messages -= address.memory.messages;
+            self.memory.bytes -= address.memory.bytes;
+        }
     }
 
     /// The memory that is charged to no address.

@@ -9,6 +9,7 @@ use hind_model::id::{MessageId, PreparedId, Xid};
 use hind_model::message::Message;
 
 use super::State;
+use super::commit_part::CommitPart;
 use crate::address::ledger::{Ledger, weight};
 use crate::session::transaction::Operation;
 use crate::storage::Liveness;
@@ -82,6 +83,12 @@ impl PreparedBranches {
     pub fn iter(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
         let branches = self.branches.values();
         branches.filter_map(|branch| Some((branch.record.as_ref()?, branch)))
+    }
+
+    /// The branches of transaction managers: [`PreparedBranches::iter`] without the parts of large commits.
+    pub fn of_clients(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
+        self.iter()
+            .filter(|(it, _)| CommitPart::of(&it.xid).is_none())
     }
 
     /// The number of branches.
@@ -189,6 +196,7 @@ impl State {
         sends: BTreeMap<MessageId, PreparedSendRecord>,
         live: &mut Liveness,
     ) {
+        self.work.spend_each(sends.len());
         for (id, send) in sends {
             let message = &send.message.message;
             self.large.release_of(message);

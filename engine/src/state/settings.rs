@@ -62,7 +62,7 @@ impl State {
             text,
         );
         if kind == SettingKind::Address {
-            self.remerge_address_settings(pattern);
+            self.invalidate_address_settings();
         }
     }
 
@@ -80,25 +80,39 @@ impl State {
         }
     }
 
-    fn remerge_address_settings(&mut self, pattern: &str) {
+    /// Starts to merge the settings of all addresses again. Beyond the first few thousand, that takes further calls of
+    /// [`State::refresh_address_settings`].
+    fn invalidate_address_settings(&mut self) {
+        const AT_ONCE: u64 = 8_192;
         self.merged_settings = MergedSettings::default();
-        for id in self.addresses_matching(pattern) {
-            if let Some(address) = self.addresses.get_mut(id) {
-                address.settings = self
-                    .merged_settings
-                    .of(&self.settings, &address.record.name);
-            }
-        }
+        self.stale_after = Some(AddressId(0));
+        let left = self.work.allow(AT_ONCE.min(self.work.budget()));
+        self.refresh_address_settings();
+        self.work.allow(left);
     }
 
-    /// The addresses that a match of the address settings applies to.
-    pub(crate) fn addresses_matching(&self, pattern: &str) -> Vec<AddressId> {
-        let matches = &self.settings.address_settings;
-        let addresses = self.addresses.iter();
-        let matching = addresses.filter(|address| {
-            matches.rules(pattern, &self.settings.lookup_name(&address.record.name))
-        });
-        matching.map(|address| address.record.id).collect()
+    /// Updates addresses that have outdated settings. Returns false if the work budget ended first.
+    pub(crate) fn refresh_address_settings(&mut self) -> bool {
+        while let Some(after) = self.stale_after {
+            if self.work.is_exhausted() {
+                return false;
+            }
+            self.stale_after = self.addresses.next_after(after).map(|it| it.record.id);
+            if let Some(id) = self.stale_after {
+                self.refresh_settings_of(id);
+            }
+        }
+        true
+    }
+
+    /// Updates the settings of one address.
+    pub(crate) fn refresh_settings_of(&mut self, id: AddressId) {
+        self.work.spend(2);
+        if let Some(address) = self.addresses.get_mut(id) {
+            address.settings = self
+                .merged_settings
+                .of(&self.settings, &address.record.name);
+        }
     }
 
     /// Applies a reloaded configuration. Run-time settings still override those of the same match.
@@ -106,14 +120,7 @@ impl State {
         reloaded.apply_to(Arc::make_mut(&mut self.configured));
         self.settings = Arc::clone(&self.configured);
         self.apply_overrides();
-        self.merged_settings = MergedSettings::default();
-        for id in self.addresses.ids() {
-            if let Some(address) = self.addresses.get_mut(id) {
-                address.settings = self
-                    .merged_settings
-                    .of(&self.settings, &address.record.name);
-            }
-        }
+        self.invalidate_address_settings();
     }
 }
 

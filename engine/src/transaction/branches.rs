@@ -43,6 +43,11 @@ pub(crate) struct Branches {
 }
 
 impl Branches {
+    /// The operations of a branch so far.
+    pub(super) fn transaction(&self, xid: &Xid) -> Option<&Transaction> {
+        Some(&self.by_xid.get(xid)?.transaction)
+    }
+
     /// The number of branches.
     fn len(&self) -> usize {
         self.by_xid.len()
@@ -247,7 +252,7 @@ impl Transactions {
                 association.over.get_or_insert(why);
             }
         }
-        release_bodies(cx, &branch.transaction);
+        release_bodies(cx, &branch.transaction.operations);
         Some(branch.transaction)
     }
 
@@ -306,7 +311,7 @@ impl Transactions {
 
     pub(super) fn time_out_branches(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         while let Some((deadline, xid)) = self.branches.deadlines.first().cloned() {
-            if deadline > turn.now.monotonic {
+            if deadline > turn.now.monotonic || router.cx.is_exhausted() {
                 break;
             }
             self.undo_branch(router, &xid, XaError::TimedOut, turn);

@@ -11,6 +11,7 @@ use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
 use super::Transactions;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::keep;
+use super::large_commit::Requester;
 use crate::address::full_policy::Verdict;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
@@ -167,6 +168,20 @@ impl Transactions {
             router.cx.answer(from, ticket, Err(refusal), turn);
             return;
         };
+        if self
+            .large_commits
+            .is_large(&mut router.cx, &transaction.operations)
+        {
+            let session = Some(transaction.session);
+            let requester = Requester {
+                from,
+                session,
+                ticket,
+            };
+            return self
+                .large_commits
+                .begin(router, requester, transaction, turn);
+        }
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
         let targets = match commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn) {
             Some(refusal) => Err(refusal),
@@ -219,7 +234,7 @@ impl Transactions {
     /// Rolls back the transactions and branches that have timed out. A later commit is refused.
     pub(crate) fn time_out_transactions(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         while let Some((deadline, client, id)) = self.deadlines.first().copied() {
-            if deadline > turn.now.monotonic {
+            if deadline > turn.now.monotonic || router.cx.is_exhausted() {
                 break;
             }
             turn.notices.push(Notice::TransactionTimedOut {
@@ -277,14 +292,17 @@ impl Transactions {
         let transaction = client.transactions.remove(&id)?;
         let deadline = (transaction.deadline, from, id);
         self.deadlines.remove(&deadline);
-        release_bodies(cx, &transaction);
+        release_bodies(cx, &transaction.operations);
         Some(transaction)
     }
 }
 
 /// Releases a transaction's references to large bodies. A new owner must acquire them before the turn ends.
-pub(super) fn release_bodies(cx: &mut Context, transaction: &Transaction) {
-    for operation in &transaction.operations {
+pub(super) fn release_bodies(cx: &mut Context, operations: &[Operation]) {
+    if cx.state.large.is_unused() {
+        return;
+    }
+    for operation in operations {
         if let Operation::Send(send) = operation {
             cx.state.large.release_of(&send.message);
         }

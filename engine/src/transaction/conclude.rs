@@ -11,6 +11,7 @@ use crate::context::Context;
 use crate::routing::{Router, Target};
 use crate::session::Session;
 use crate::session::transaction::Operation;
+use crate::state::commit_part::CommitPart;
 use crate::storage::record::{Heuristic, PreparedRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -110,7 +111,9 @@ impl Transactions {
 
 /// The id of a prepared branch that has no heuristic outcome.
 pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError> {
-    let (record, _) = cx.state.prepared.named(xid).ok_or(XaError::Unknown)?;
+    let named = cx.state.prepared.named(xid);
+    let named = named.filter(|_| CommitPart::of(xid).is_none());
+    let (record, _) = named.ok_or(XaError::Unknown)?;
     match record.heuristic {
         None => Ok(record.id),
         Some(Heuristic::Committed) => Err(XaError::HeuristicallyCommitted),
@@ -171,7 +174,7 @@ pub(crate) fn end_branch_heuristically(
 }
 
 /// Commits or rolls back a prepared branch, atomically with the record `last`.
-fn end_prepared(
+pub(super) fn end_prepared(
     router: &mut Router,
     from: Option<ConnectionId>,
     id: PreparedId,

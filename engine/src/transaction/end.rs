@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Commit and rollback of the operations of any transaction. A commit is one atomic unit in the journal.
+//! Commit and rollback of the operations of any transaction. A commit is one atomic unit in the journal, unless it
+//! is [large](super::large_commit).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use bytes::Bytes;
 use hind_model::command::Outcome;
 use hind_model::event::{Conclusion, Refusal};
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::{ConnectionId, QueueId, SessionId};
 
 use super::keep;
+use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
@@ -24,18 +28,29 @@ pub(super) fn commit_refusal(
     copies: u64,
     turn: &Turn<'_>,
 ) -> Option<Refusal> {
-    if transaction.failed.is_some() {
-        return transaction.failed.clone();
-    }
-    if let Some(refusal) =
-        router
-            .flow
-            .lacks_disk_space(&router.cx, transaction, copies, turn.storage)
-    {
-        return Some(refusal);
-    }
-    let mut own = BTreeSet::new();
-    for operation in &transaction.operations {
+    let duplicate = || duplicate_refusal(router, &transaction.operations, &mut BTreeSet::new());
+    early_refusal(router, transaction, copies, turn).or_else(duplicate)
+}
+
+/// The causes of [`commit_refusal`] that need no pass over the operations.
+pub(super) fn early_refusal(
+    router: &Router,
+    transaction: &Transaction,
+    copies: u64,
+    turn: &Turn<'_>,
+) -> Option<Refusal> {
+    let (flow, cx) = (&router.flow, &router.cx);
+    let lacks_space = || flow.lacks_disk_space(cx, transaction, copies, turn.storage);
+    transaction.failed.clone().or_else(lacks_space)
+}
+
+/// Refuses a duplicate id that the address knows or that is in `own`, to which it adds those of the operations.
+pub(super) fn duplicate_refusal(
+    router: &Router,
+    operations: &[Operation],
+    own: &mut BTreeSet<(Arc<str>, Bytes)>,
+) -> Option<Refusal> {
+    for operation in operations {
         let Operation::Send(send) = operation else {
             continue;
         };
@@ -125,23 +140,85 @@ pub(super) fn apply_operations(
     }
 }
 
-/// Discards the operations. Each delivery that they settled counts as a failed attempt, unless its consumer keeps it.
+/// Discards the operations. Each delivery that they settled counts as a failed attempt, unless its consumer keeps it. What
+/// exceeds the work budget is left for later turns.
 pub(crate) fn undo_operations(
     router: &mut Router,
     from: Option<ConnectionId>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) {
-    let conclusion = from.map_or(Conclusion::Requeued, |_| Conclusion::Kept);
+    let mut operations = operations.into_iter();
+    for operation in operations.by_ref() {
+        undo_operation(router, from, operation, turn);
+        if router.cx.is_exhausted() {
+            break;
+        }
+    }
+    if operations.len() > 0 {
+        let suspended = settled_queues(operations.as_slice());
+        router.cx.defer_settlements(Settlements {
+            from,
+            operations,
+            kind: SettlementKind::Undo,
+            suspended,
+        });
+    }
+}
+
+/// The queues whose messages the operations settle.
+fn settled_queues(operations: &[Operation]) -> Vec<QueueId> {
+    let mut queues = BTreeSet::new();
     for operation in operations {
-        if let Operation::Settle {
-            queue,
-            mut messages,
-            ..
-        } = operation
+        if let Operation::Settle { queue, .. } = operation {
+            queues.insert(*queue);
+        }
+    }
+    queues.into_iter().collect()
+}
+
+fn undo_operation(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    operation: Operation,
+    turn: &mut Turn<'_>,
+) {
+    router.cx.spend(1);
+    if let Operation::Settle {
+        queue,
+        mut messages,
+        ..
+    } = operation
+    {
+        let conclusion = from.map_or(Conclusion::Requeued, |_| Conclusion::Kept);
+        keep::conclude(&mut router.cx, queue, &mut messages, conclusion, turn);
+        settle_messages(router, from, queue, &messages, Outcome::Failed, false, turn);
+    }
+}
+
+/// Continues the settlements and rollbacks that earlier turns have left, each in its turn.
+pub(crate) fn continue_settlements(router: &mut Router, turn: &mut Turn<'_>) {
+    while !router.cx.is_exhausted()
+        && let Some(mut job) = router.cx.settlements.pop_front()
+    {
+        while !router.cx.is_exhausted()
+            && let Some(operation) = job.operations.next()
         {
-            keep::conclude(&mut router.cx, queue, &mut messages, conclusion, turn);
-            settle_messages(router, from, queue, &messages, Outcome::Failed, false, turn);
+            match (job.kind, operation) {
+                (
+                    SettlementKind::Apply { confirmed },
+                    Operation::Settle {
+                        queue,
+                        messages,
+                        outcome,
+                    },
+                ) => settle_messages(router, job.from, queue, &messages, outcome, confirmed, turn),
+                (_, operation) => undo_operation(router, job.from, operation, turn),
+            }
+        }
+        match job.operations.len() {
+            0 => router.cx.end_settlements(job, turn),
+            _ => router.cx.settlements.push_back(job),
         }
     }
 }

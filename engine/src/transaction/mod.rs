@@ -7,6 +7,7 @@ mod commit;
 pub(crate) mod conclude;
 pub(crate) mod end;
 pub(crate) mod keep;
+mod large_commit;
 mod prepare;
 pub(crate) mod withdraw;
 pub mod xa;
@@ -17,6 +18,7 @@ use hind_model::id::{ConnectionId, TransactionId};
 use hind_model::time::Instant;
 
 use branches::Branches;
+use large_commit::LargeCommits;
 
 pub use crate::session::transaction::{Operation, Transaction};
 
@@ -32,6 +34,7 @@ const COPIES_AT_COMMIT: u64 = 2;
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
     branches: Branches,
+    pub large_commits: LargeCommits,
     /// When each local transaction times out.
     deadlines: BTreeSet<(Instant, ConnectionId, TransactionId)>,
 }

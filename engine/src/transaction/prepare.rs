@@ -105,13 +105,14 @@ fn can_commit(router: &mut Router, transaction: &Transaction, turn: &mut Turn<'_
         && targets_of_branch(router, &transaction.operations, turn).is_some()
 }
 
-fn write_prepared(
+/// Stores operations as a prepared branch, in one unit.
+pub(super) fn write_prepared(
     cx: &mut Context,
     from: ConnectionId,
     xid: &Xid,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
-) {
+) -> PreparedId {
     let id = PreparedId(cx.new_id(turn));
     let mut preparation = Preparation::default();
     for operation in operations {
@@ -153,6 +154,7 @@ fn write_prepared(
     for (queue, message, origin) in moved {
         reserve_unpaged(cx, queue, message, origin);
     }
+    id
 }
 
 /// Adds an acknowledgement to the branch. It survives a restart only if the message is durable.

@@ -7,7 +7,9 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 
 use super::Transactions;
 use super::conclude::forget_branch;
+use super::large_commit::Requester;
 use crate::routing::Router;
+use crate::session::transaction::Transaction;
 use crate::turn::Turn;
 
 #[doc(hidden)]
@@ -24,6 +26,22 @@ impl Transactions {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
+        if let XaCommand::Commit {
+            xid,
+            one_phase: true,
+        } = &command
+            && let Some(transaction) = self.take_large_branch(router, from, session, xid)
+        {
+            let (session, ticket) = (None, Some(ticket));
+            let requester = Requester {
+                from,
+                session,
+                ticket,
+            };
+            return self
+                .large_commits
+                .begin(router, requester, transaction, turn);
+        }
         let result = self.try_xa(router, from, session, command, turn);
         match result {
             Ok(Some(answer)) => {
@@ -33,6 +51,22 @@ impl Transactions {
             Ok(None) => router.cx.answer(from, Some(ticket), Ok(()), turn),
             Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
         }
+    }
+
+    /// Removes a branch that may be committed in one phase and is too large for one turn.
+    fn take_large_branch(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        session: SessionId,
+        xid: &hind_model::id::Xid,
+    ) -> Option<Transaction> {
+        self.check_idle(&router.cx, from, session, xid).ok()?;
+        let operations = &self.branches.transaction(xid)?.operations;
+        if !self.large_commits.is_large(&mut router.cx, operations) {
+            return None;
+        }
+        self.take_branch(&mut router.cx, xid, hind_model::xa::XaError::Protocol)
     }
 
     fn try_xa(
@@ -74,7 +108,7 @@ impl Transactions {
             }
             XaCommand::Recover => {
                 router.cx.wait_for_everything(from, turn);
-                let branches = router.cx.state.prepared.iter();
+                let branches = router.cx.state.prepared.of_clients();
                 let branches = branches.map(|(record, _)| record.xid.clone());
                 return Ok(Some(Answer::Branches(branches.collect())));
             }

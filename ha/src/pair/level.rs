@@ -16,6 +16,11 @@ impl Pair {
             .map_or(Level::FIRST, |peer| peer.level)
     }
 
+    /// The level at which the pair was last in sync; this build's until then.
+    pub fn level(&self) -> Level {
+        self.reported_level
+    }
+
     pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level, view: &mut View<'_>) {
         self.link_mut(link).level = theirs.clamp(Level::FIRST, Level::HIGHEST);
         self.offer_check(link, view);

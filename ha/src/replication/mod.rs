@@ -381,7 +381,7 @@ impl Node {
         let Stage::Parting { again } = self.activation else {
             return;
         };
-        if self.engine.client_count() > 0 {
+        if self.engine.connected_count() > 0 {
             return;
         }
         if again {

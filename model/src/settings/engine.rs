@@ -150,7 +150,7 @@ impl Default for Limits {
             rooms: 10_000,
             unsettled: 1_000_000,
             retained_bytes: 1 << 30,
-            client_session_bytes: 2 << 30,
+            client_session_bytes: 4 << 30,
             terminus_bytes: 256 << 20,
         }
     }

@@ -39,10 +39,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation(
         "listAddresses",
         &[Text, Number, Number],
-        |call, (), with| {
-            let rows = call.router.cx.state.addresses.iter();
-            ADDRESSES.answer(rows.map(|at| call.look(at)), with)
-        },
+        |call, (), with| call.list(&ADDRESSES, with),
     ),
 ];
 
@@ -94,17 +91,14 @@ impl Call<'_, '_> {
         let name = with.name(0)?;
         let address = self.router.cx.state.addresses.named(&name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
-        let (id, queues) = (address.record.id, address.queues.clone());
-        if !queues.is_empty() && with.flag(1) != Some(true) {
+        let id = address.record.id;
+        if !address.queues.is_empty() && with.flag(1) != Some(true) {
             return Err(Failure::new(format!(
                 "AMQ229205: Address {name} has bindings"
             )));
         }
-        let from = Some(self.from);
-        for queue in queues {
-            self.router.delete_queue(from, queue, self.turn);
-        }
-        self.router.delete_address(from, id, self.turn);
+        self.router
+            .delete_address_and_queues(self.from, id, self.turn);
         Ok(Json::Null)
     }
 

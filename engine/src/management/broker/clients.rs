@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's operations that list and close connections, sessions and consumers.
 
+use std::collections::BTreeSet;
+
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
@@ -10,10 +12,10 @@ use crate::management::Close;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::clients::{
-    connection_rows, consumer_rows, producer_rows, session_rows,
+    ALL, Connections, connection_rows, consumer_rows, session_rows,
 };
 use crate::management::view::{
-    CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, List, PRODUCERS, SESSIONS, SessionRow,
+    CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
 };
 use crate::session::facts::OPENWIRE;
 
@@ -21,23 +23,20 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation(
         "listConnections",
         &[Text, Number, Number],
-        |call, (), with| call.list(&CONNECTIONS, &call.rows(), with),
+        |call, (), with| call.list(&CONNECTIONS, with),
     ),
     operation("listSessions", &[Text, Number, Number], |call, (), with| {
-        call.list(&SESSIONS, &call.sessions(), with)
+        call.list(&SESSIONS, with)
     }),
     operation(
         "listConsumers",
         &[Text, Number, Number],
-        |call, (), with| call.list(&CONSUMERS, &call.consumers(), with),
+        |call, (), with| call.list(&CONSUMERS, with),
     ),
     operation(
         "listProducers",
         &[Text, Number, Number],
-        |call, (), with| {
-            let rows: Vec<_> = producer_rows(&call.router.cx).collect();
-            call.list(&PRODUCERS, &rows, with)
-        },
+        |call, (), with| call.list(&PRODUCERS, with),
     ),
     operation("listRemoteAddresses", &[], |call, (), _| {
         Ok(call.remote("").into())
@@ -56,7 +55,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("listConnectionsAsJSON", &[], |call, (), _| {
         Ok(text_of(
-            connection_rows(&call.router.cx).map(|it| connection(&it)),
+            connection_rows(&call.router.cx, ALL).map(|it| connection(&it)),
         ))
     }),
     operation("listSessionsAsJSON", &[Text], |call, (), with| {
@@ -66,18 +65,16 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("listAllSessionsAsJSON", &[], |call, (), _| {
         Ok(text_of(
-            session_rows(&call.router.cx).map(|it| session(&it)),
+            session_rows(&call.router.cx, ALL).map(|it| session(&it)),
         ))
     }),
     operation("listConsumersAsJSON", &[Text], |call, (), with| {
-        let on = with.text(0).unwrap_or_default();
-        let consumers = consumer_rows(&call.router.cx);
-        let consumers = consumers.filter(|it| it.session.connection.id.to_string() == on);
+        let consumers = consumer_rows(&call.router.cx, named(with.text(0)));
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
     operation("listAllConsumersAsJSON", &[], |call, (), _| {
         Ok(text_of(
-            consumer_rows(&call.router.cx).map(|it| it.to_json()),
+            consumer_rows(&call.router.cx, ALL).map(|it| it.to_json()),
         ))
     }),
     operation("closeConnectionWithID", &[Text], |call, (), with| {
@@ -98,9 +95,9 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         |call, (), with| {
             let address = with.text(0).unwrap_or_default();
             let syntax = call.router.cx.settings.wildcard;
-            let consumers = consumer_rows(&call.router.cx);
+            let consumers = consumer_rows(&call.router.cx, ALL);
             let there = consumers.filter(|it| syntax.matches(address, &it.address));
-            let clients: Vec<_> = there.map(|it| it.session.connection.id).collect();
+            let clients: BTreeSet<_> = there.map(|it| it.session.connection.id).collect();
             call.close_connections(|it| clients.contains(&it.id))
         },
     ),
@@ -116,6 +113,14 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.close_consumer(with)
     }),
 ];
+
+/// The connection with this id; none if the text is not one.
+fn named(id: Option<&str>) -> Connections {
+    match id.and_then(|id| id.parse().ok()) {
+        Some(id) => ConnectionId(id)..=ConnectionId(id),
+        None => ConnectionId(1)..=ConnectionId(0),
+    }
+}
 
 fn text_of(items: impl Iterator<Item = Json>) -> Json {
     Json::List(items.collect()).to_string().into()
@@ -146,26 +151,8 @@ fn session(of: &SessionRow) -> Json {
 }
 
 impl Call<'_, '_> {
-    fn rows(&self) -> Vec<ConnectionRow> {
-        connection_rows(&self.router.cx).collect()
-    }
-
-    fn sessions(&self) -> Vec<SessionRow> {
-        session_rows(&self.router.cx).collect()
-    }
-
-    fn consumers(&self) -> Vec<ConsumerRow> {
-        consumer_rows(&self.router.cx).collect()
-    }
-
-    fn list<T>(&self, list: &List<T>, rows: &[T], with: Arguments<'_>) -> Outcome {
-        list.answer(rows.iter().map(|at| self.look(at)), with)
-    }
-
-    fn sessions_on<'s>(&'s self, connection: Option<&'s str>) -> impl Iterator<Item = SessionRow> {
-        let on = connection.unwrap_or_default();
-        let sessions = session_rows(&self.router.cx);
-        sessions.filter(move |it| it.connection.id.to_string() == on)
+    fn sessions_on(&self, connection: Option<&str>) -> impl Iterator<Item = SessionRow> {
+        session_rows(&self.router.cx, named(connection))
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
@@ -176,7 +163,7 @@ impl Call<'_, '_> {
 
     /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
     fn close_connections(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
-        let rows = connection_rows(&self.router.cx).filter(which);
+        let rows = connection_rows(&self.router.cx, ALL).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
         let cx = &mut self.router.cx;
         for client in &clients {
@@ -207,7 +194,7 @@ impl Call<'_, '_> {
     /// `closeConsumerWithID(session, consumer)`.
     fn close_consumer(&mut self, with: Arguments<'_>) -> Outcome {
         let (session, id) = (with.text(0), with.text(1).unwrap_or_default());
-        let mut consumers = consumer_rows(&self.router.cx);
+        let mut consumers = consumer_rows(&self.router.cx, ALL);
         let found = consumers
             .find(|it| Some(it.session.name().as_str()) == session && it.id.to_string() == id);
         let key = found.map(|it| (it.session.connection.id, it.id));

@@ -232,8 +232,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(call.queue_names(with.text(0)).into())
     }),
     operation("listQueues", &[Text, Number, Number], |call, (), with| {
-        let rows = call.router.cx.state.queues.iter();
-        QUEUES.answer(rows.map(|at| call.look(at)), with)
+        call.list(&QUEUES, with)
     }),
 ];
 

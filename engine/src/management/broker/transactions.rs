@@ -76,7 +76,7 @@ fn detail(operation: &str, message: &Message) -> Json {
 impl Call<'_, '_> {
     /// The branches with this heuristic outcome (`None`: in doubt), each with the time at which it was prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
-        let branches = self.router.cx.state.prepared.iter();
+        let branches = self.router.cx.state.prepared.of_clients();
         let branches = branches.filter(|(record, _)| record.heuristic == ended);
         branches
             .map(|(record, _)| (record.xid.clone(), record.at))
@@ -92,7 +92,7 @@ impl Call<'_, '_> {
     }
 
     fn details(&self) -> Vec<Json> {
-        let branches = self.router.cx.state.prepared.iter();
+        let branches = self.router.cx.state.prepared.of_clients();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
         let details = waiting.map(|(record, branch)| {
             let taken = record.acknowledged.iter().filter_map(|(queue, id)| {

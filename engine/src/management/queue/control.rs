@@ -12,7 +12,7 @@ use crate::management::bulk_operation::{Action, Change, Task};
 use crate::management::filter;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
-use crate::management::view::clients::consumer_rows;
+use crate::management::view::clients::{ALL, consumer_rows};
 use crate::queue::QueueUpdate;
 use crate::queue_operation::pause::{pause_queue, resume_queue};
 use crate::queue_operation::update::update_queue;
@@ -120,7 +120,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     ),
     operation("listConsumersAsJSON", &[], |call, id, _| {
         let queue = call.queue(id)?;
-        let consumers = consumer_rows(&call.router.cx);
+        let consumers = consumer_rows(&call.router.cx, ALL);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
         let shown = consumers.map(|it| it.to_json()).collect();
         Ok(Json::List(shown).to_string().into())

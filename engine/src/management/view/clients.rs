@@ -3,6 +3,7 @@
 //! does not track a consumer's acknowledgements in open transactions or a producer's totals, so those columns are omitted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
@@ -11,6 +12,7 @@ use hind_model::json::Json;
 use hind_model::time::date;
 
 use super::Shown::{Plain, Text};
+use super::job::Row;
 use super::{Column, List, Shown};
 use crate::context::Context;
 use crate::management::operation::Look;
@@ -236,29 +238,73 @@ const fn column<T>(name: &'static str, shown: Shown, value: fn(Look<'_, T>) -> J
     Column { name, shown, value }
 }
 
-/// All connections.
-pub(in crate::management) fn connection_rows(cx: &Context) -> impl Iterator<Item = ConnectionRow> {
-    cx.clients.iter().map(|(id, client)| {
-        let sessions = client.sessions.values();
-        let users: BTreeSet<&str> = sessions.clone().map(|it| &*it.identity.user).collect();
-        let mut client_ids = sessions.filter_map(|session| session.client_id.clone());
-        ConnectionRow {
-            id,
-            facts: client.facts.clone(),
-            since: client.since,
-            users: users.into_iter().collect::<Vec<_>>().join(","),
-            client_id: client_ids.next(),
-            sessions: client.sessions.len(),
-            sends_to: (client.last_address.as_ref())
-                .filter(|_| client.facts.protocol != OPENWIRE)
-                .map(|(name, _)| name.clone()),
+/// Every connection.
+pub(in crate::management) const ALL: Connections = ConnectionId(0)..=ConnectionId(u64::MAX);
+
+/// The connections whose rows are wanted.
+pub(in crate::management) type Connections = RangeInclusive<ConnectionId>;
+
+/// Rows of connections are copies, so they need no handle of their own.
+macro_rules! row {
+    ($($row:ty: $rows:ident),+) => {$(
+        impl Row for $row {
+            type Cursor = ConnectionId;
+            type Handle = Self;
+
+            fn visit_next(cx: &Context, next: &mut ConnectionId, visit: &mut dyn FnMut(&Self)) -> bool {
+                let Some((id, _)) = cx.clients.from(*next).next() else {
+                    return false;
+                };
+                $rows(cx, id..=id).for_each(|row| visit(&row));
+                *next = ConnectionId(id.0 + 1);
+                true
+            }
+
+            fn handle(&self) -> Self {
+                self.clone()
+            }
+
+            fn find<'a>(_: &'a Context, row: &'a Self) -> Option<&'a Self> {
+                Some(row)
+            }
         }
-    })
+    )+};
 }
 
-/// All sessions.
-pub(in crate::management) fn session_rows(cx: &Context) -> impl Iterator<Item = SessionRow> {
-    connection_rows(cx).flat_map(move |connection| {
+row!(ConnectionRow: connection_rows, SessionRow: session_rows, ProducerRow: producer_rows, ConsumerRow: consumer_rows);
+
+/// The rows of these connections.
+pub(in crate::management) fn connection_rows(
+    cx: &Context,
+    of: Connections,
+) -> impl Iterator<Item = ConnectionRow> {
+    let clients = cx.clients.from(*of.start());
+    clients
+        .take_while(move |(id, _)| id <= of.end())
+        .map(|(id, client)| {
+            let sessions = client.sessions.values();
+            let users: BTreeSet<&str> = sessions.clone().map(|it| &*it.identity.user).collect();
+            let mut client_ids = sessions.filter_map(|session| session.client_id.clone());
+            ConnectionRow {
+                id,
+                facts: client.facts.clone(),
+                since: client.since,
+                users: users.into_iter().collect::<Vec<_>>().join(","),
+                client_id: client_ids.next(),
+                sessions: client.sessions.len(),
+                sends_to: (client.last_address.as_ref())
+                    .filter(|_| client.facts.protocol != OPENWIRE)
+                    .map(|(name, _)| name.clone()),
+            }
+        })
+}
+
+/// The sessions of these connections.
+pub(in crate::management) fn session_rows(
+    cx: &Context,
+    of: Connections,
+) -> impl Iterator<Item = SessionRow> {
+    connection_rows(cx, of).flat_map(move |connection| {
         let connection = Arc::new(connection);
         let client = cx.clients.get(connection.id);
         let sessions = client.into_iter().flat_map(|client| &client.sessions);
@@ -274,9 +320,12 @@ pub(in crate::management) fn session_rows(cx: &Context) -> impl Iterator<Item = 
     })
 }
 
-/// All producers.
-pub(in crate::management) fn producer_rows(cx: &Context) -> impl Iterator<Item = ProducerRow> {
-    session_rows(cx).flat_map(move |session| {
+/// The producers of these connections.
+pub(in crate::management) fn producer_rows(
+    cx: &Context,
+    of: Connections,
+) -> impl Iterator<Item = ProducerRow> {
+    session_rows(cx, of).flat_map(move |session| {
         let session = Arc::new(session);
         let inferred = session.connection.sends_to.clone();
         let inferred = inferred.map(|address| ProducerRow {
@@ -303,9 +352,12 @@ pub(in crate::management) fn producer_rows(cx: &Context) -> impl Iterator<Item =
     })
 }
 
-/// All consumers.
-pub(in crate::management) fn consumer_rows(cx: &Context) -> impl Iterator<Item = ConsumerRow> {
-    session_rows(cx).flat_map(move |session| {
+/// The consumers of these connections.
+pub(in crate::management) fn consumer_rows(
+    cx: &Context,
+    of: Connections,
+) -> impl Iterator<Item = ConsumerRow> {
+    session_rows(cx, of).flat_map(move |session| {
         let session = Arc::new(session);
         let consumers = cx.consumers_of(session.connection.id, session.id);
         consumers.map(move |(id, queue, consumer)| ConsumerRow {

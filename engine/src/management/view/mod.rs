@@ -6,19 +6,18 @@
 
 mod addresses;
 pub(crate) mod clients;
+mod job;
 mod queues;
-
-use std::cmp::Ordering;
 
 use hind_model::json::Json;
 
-use super::operation::{Arguments, Look, Outcome};
+use super::operation::{Arguments, Call, Look, Outcome};
 use crate::failure::Failure;
 
 pub(super) use addresses::ADDRESSES;
-pub(super) use clients::{
-    CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, PRODUCERS, SESSIONS, SessionRow,
-};
+pub(super) use clients::{CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow};
+pub(super) use job::ListJob;
+use job::{Listing, Row};
 pub(super) use queues::QUEUES;
 
 /// The maximum number of rows in one reply.
@@ -55,9 +54,9 @@ pub(super) struct List<T: 'static> {
 
 /// The filter and sort order of a request.
 #[derive(Debug)]
-struct Query<'a, T: 'static> {
-    filter: Option<(&'a Column<T>, Comparison)>,
-    sort: &'a Column<T>,
+struct Query<T: 'static> {
+    filter: Option<(&'static Column<T>, Comparison)>,
+    sort: &'static Column<T>,
     descending: bool,
 }
 
@@ -78,40 +77,33 @@ enum Operation {
     LessThan,
 }
 
-impl<T> List<T> {
-    /// Answers `listX(options, page, pageSize)`. Pages count from 1; with -1 for either there is only one.
+impl Call<'_, '_> {
+    /// Answers `listX(options, page, pageSize)`. Pages count from 1; with -1 for either there is only one. The reply to a
+    /// long list is deferred, and the returned value is not used.
     ///
     /// # Errors
     /// The options are not valid JSON, or name an unknown column or operation.
-    pub fn answer<'a>(
-        &self,
-        rows: impl Iterator<Item = Look<'a, T>>,
-        arguments: Arguments<'_>,
-    ) -> Outcome
-    where
-        T: 'a,
-    {
-        let query = self.query(arguments.text(0).unwrap_or_default())?;
-        let (page, size) = (arguments.count(1)?, arguments.count(2)?);
-        let mut rows: Vec<(Json, Look<'a, T>)> = rows
-            .filter(|row| query.matches(*row))
-            .map(|row| ((query.sort.value)(row), row))
-            .collect();
-        rows.sort_by(|(one, _), (other, _)| match query.descending {
-            true => compare(other, one),
-            false => compare(one, other),
-        });
+    pub(super) fn list<T: Row>(&mut self, list: &'static List<T>, with: Arguments<'_>) -> Outcome {
+        let query = list.query(with.text(0).unwrap_or_default())?;
         let place = |n: i64| usize::try_from(n).unwrap_or(0);
-        let (first, size) = match (page, size) {
+        let (skipped, size) = match (with.count(1)?, with.count(2)?) {
             (-1, _) | (_, -1) => (0, ROWS_MAX),
-            _ => (place(page - 1).saturating_mul(place(size)), place(size)),
+            (page, size) => (
+                place(page.saturating_sub(1)).saturating_mul(place(size)),
+                place(size),
+            ),
         };
-        let shown = rows.iter().skip(first).take(size.min(ROWS_MAX));
-        let shown = shown.map(|(_, row)| self.row(*row)).collect();
-        let list = [("data", Json::List(shown)), ("count", rows.len().into())];
-        Ok(Json::object(list).to_string().into())
+        let mut listing = Listing::new(list, query, skipped, size.min(ROWS_MAX));
+        let (units, result) = listing.step(self.look(&()));
+        self.router.cx.spend(units);
+        if result.is_none() {
+            self.list = Some(Box::new(listing));
+        }
+        Ok(result.unwrap_or(Json::Null))
     }
+}
 
+impl<T> List<T> {
     fn row(&self, row: Look<'_, T>) -> Json {
         let shown = self.columns.iter().filter_map(|column| {
             let value = match column.shown {
@@ -124,7 +116,7 @@ impl<T> List<T> {
         Json::object(shown)
     }
 
-    fn query(&self, options: &str) -> Result<Query<'_, T>, Failure> {
+    fn query(&self, options: &str) -> Result<Query<T>, Failure> {
         let options = match options.trim() {
             "" => Json::Null,
             text => Json::parse(text)
@@ -160,7 +152,7 @@ impl<T> List<T> {
     }
 }
 
-impl<T> Query<'_, T> {
+impl<T> Query<T> {
     fn matches(&self, row: Look<'_, T>) -> bool {
         let filter = self.filter.as_ref();
         filter.is_none_or(|(column, test)| test.passes(&(column.value)(row)))
@@ -219,14 +211,5 @@ impl Comparison {
             Operation::Contains => false,
             Operation::NotContains => true,
         }
-    }
-}
-
-fn compare(one: &Json, other: &Json) -> Ordering {
-    match (one, other) {
-        (Json::Number(one), Json::Number(other)) => one.cmp(other),
-        (Json::Flag(one), Json::Flag(other)) => one.cmp(other),
-        (Json::Text(one), Json::Text(other)) => one.cmp(other),
-        _ => Ordering::Equal,
     }
 }

@@ -186,7 +186,7 @@ fn an_absent_subscriber_keeps_a_limited_number_of_advisories() {
     broker.create(1, subscription);
     let again = AdvisoryCommand::Connection("c1".into(), presence("Connection", "c1"));
     let commands = vec![Command::Advisory(again); 5_100];
-    broker.input(Input::Client(ConnectionId(1), commands));
+    broker.ask_all(1, commands);
     assert_eq!(broker.queue_len("away"), Some(10_000));
     let is_dropping = |notice: &&Notice| matches!(notice, Notice::AddressDropping { .. });
     assert_eq!(broker.noticed().iter().filter(is_dropping).count(), 1);

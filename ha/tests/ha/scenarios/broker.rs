@@ -163,6 +163,14 @@ impl Broker {
         self.turn(vec![input]);
     }
 
+    /// Submits more commands than one turn handles, and runs turns until none waits.
+    pub(crate) fn ask_all(&mut self, client: u64, commands: Vec<Command>) {
+        self.input(Input::Client(ConnectionId(client), commands));
+        while self.node.engine().deferred_bytes() > 0 {
+            self.input(Input::Time);
+        }
+    }
+
     /// The disk says in one turn what it has done about pages.
     pub(crate) fn answer_pages(&mut self) {
         let answers = self.page_answers.as_mut().map(std::mem::take);

@@ -296,7 +296,7 @@ fn unsubscribing_deletes_the_queue_and_what_is_with_the_client_can_still_be_ackn
 #[test]
 fn the_number_of_offline_sessions_is_bounded() {
     let mut settings = hind_ha::Settings::default();
-    settings.engine.limits.client_session_bytes = 6_000;
+    settings.engine.limits.client_session_bytes = 2_500;
     let mut broker = Broker::start(settings);
     assert_eq!(broker.attach(1, attach("a")), [NEW]);
     assert_eq!(broker.subscribe(1, 1, "a", "t", AtLeastOnce), ["done 800"]);

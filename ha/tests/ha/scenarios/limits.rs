@@ -485,7 +485,7 @@ fn open(broker: &mut Broker, consumer: u64, queue: &str) -> Command {
 #[test]
 fn addresses_and_queues_take_a_bounded_part_of_memory_and_then_new_ones_are_refused() {
     let mut settings = Settings::default();
-    settings.engine.limits.binding_bytes = 40_000;
+    settings.engine.limits.binding_bytes = 15_000;
     let mut broker = Broker::start(settings);
     broker.connect(1, "a");
     let made = |broker: &mut Broker, names: std::ops::Range<u32>| {
@@ -496,7 +496,7 @@ fn addresses_and_queues_take_a_bounded_part_of_memory_and_then_new_ones_are_refu
         let done = sent.filter(|told| !told.contains("refused"));
         done.count()
     };
-    assert_eq!(made(&mut broker, 0..20), 10, "4 KiB each");
+    assert_eq!(made(&mut broker, 0..20), 10, "1.5 KiB each");
     assert_eq!(
         made(&mut broker, 0..10),
         10,

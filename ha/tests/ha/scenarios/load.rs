@@ -3,7 +3,6 @@
 
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::command::*;
-use hind_model::id::*;
 use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
@@ -61,7 +60,7 @@ fn a_selector_over_a_long_queue_is_worked_off_in_portions() {
             },
         ));
     }
-    broker.input(hind_ha::input::Input::Client(ConnectionId(1), sends));
+    broker.ask_all(1, sends);
     broker.consume_with(1, 1, "q", None, |open| {
         open.selector = "n = 29999".to_owned()
     });
@@ -91,7 +90,7 @@ fn many_deliveries_are_given_in_portions_and_in_order() {
             },
         ));
     }
-    broker.input(hind_ha::input::Input::Client(ConnectionId(1), sends));
+    broker.ask_all(1, sends);
     broker.consume(1, 1, "q", None);
     let first = broker.told(1).len();
     assert!(first < 4_000, "{first}");

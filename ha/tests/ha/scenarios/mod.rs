@@ -54,4 +54,5 @@ mod termini;
 mod transactions;
 mod undelivered;
 mod wills;
+mod work_budget;
 mod xa;

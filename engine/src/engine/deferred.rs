@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Commands that wait for a later turn, because the work budget has ended or their connection waits for a job.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use hind_model::command::{Command, UploadCommand};
+use hind_model::id::{ConnectionId, SessionId, Ticket};
+use hind_model::terminus::TerminusCommand;
+
+use super::Engine;
+use crate::context::Context;
+use crate::turn::Turn;
+
+/// Above this many bytes of deferred commands, the host stops reading from a connection until half of them are done.
+const THROTTLE_BYTES: u64 = 256 << 10;
+
+/// The deferred input of all connections.
+///
+/// *Invariants*: a connection's input is handled in order; `bytes` is the sum over `by_client`.
+#[derive(Debug, Default)]
+pub(super) struct Deferred {
+    by_client: BTreeMap<ConnectionId, Backlog>,
+    /// Connections are served in turn, starting here.
+    next: ConnectionId,
+    bytes: u64,
+    /// The connections that the host is to stop (true) or resume reading from.
+    throttles: Vec<(ConnectionId, bool)>,
+}
+
+/// The deferred input of one connection, in the order of its fields.
+#[derive(Debug, Default)]
+struct Backlog {
+    /// The units by which its last command exceeded the budget. It waits until other turns have made up for them, and so
+    /// until the jobs have caught up with what it caused.
+    debt: u64,
+    closing_session: Option<ClosingSession>,
+    commands: VecDeque<Command>,
+    has_disconnected: bool,
+    bytes: u64,
+    is_throttled: bool,
+}
+
+/// A session whose consumers are still being closed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ClosingSession {
+    pub id: SessionId,
+    pub lost: bool,
+    pub ticket: Option<Ticket>,
+}
+
+/// About how many bytes of memory a command holds.
+pub fn command_size(command: &Command) -> u64 {
+    let content = match command {
+        Command::Send(_, send) => send.message.size(),
+        Command::Terminus(_, TerminusCommand::Send(_, _, send)) => send.message.size(),
+        Command::Upload(_, UploadCommand::Append(bytes)) => bytes.len() as u64,
+        _ => 0,
+    };
+    size_of::<Command>() as u64 + content
+}
+
+impl Deferred {
+    /// Whether a connection's next input has to wait.
+    pub fn must_wait(&self, cx: &Context, client: ConnectionId) -> bool {
+        cx.is_exhausted() || cx.jobs_of(client) > 0 || self.by_client.contains_key(&client)
+    }
+
+    /// Whether some connection can continue.
+    pub fn is_ready(&self, cx: &Context) -> bool {
+        self.by_client.keys().any(|it| cx.jobs_of(*it) == 0)
+    }
+
+    pub fn push(&mut self, client: ConnectionId, command: Command) {
+        let backlog = self.by_client.entry(client).or_default();
+        let size = command_size(&command);
+        self.bytes += size;
+        backlog.bytes += size;
+        backlog.commands.push_back(command);
+        if backlog.bytes > THROTTLE_BYTES && !backlog.is_throttled {
+            backlog.is_throttled = true;
+            self.throttles.push((client, true));
+        }
+    }
+
+    pub fn push_disconnection(&mut self, client: ConnectionId) {
+        self.by_client.entry(client).or_default().has_disconnected = true;
+    }
+
+    pub fn continue_closing(&mut self, client: ConnectionId, session: ClosingSession) {
+        self.by_client.entry(client).or_default().closing_session = Some(session);
+    }
+
+    pub fn add_debt(&mut self, client: ConnectionId, units: u64) {
+        self.by_client.entry(client).or_default().debt += units;
+    }
+
+    /// Reduces every debt by one turn's budget.
+    pub fn pay_debts(&mut self, budget: u64) {
+        for backlog in self.by_client.values_mut() {
+            backlog.debt = backlog.debt.saturating_sub(budget);
+        }
+    }
+
+    /// Discards a connection's input.
+    pub fn forget(&mut self, client: ConnectionId) {
+        if let Some(backlog) = self.by_client.remove(&client) {
+            self.bytes -= backlog.bytes;
+            if backlog.is_throttled {
+                self.throttles.push((client, false));
+            }
+        }
+    }
+
+    fn pop(&mut self, client: ConnectionId) -> Option<Command> {
+        let backlog = self.by_client.get_mut(&client)?;
+        let command = backlog.commands.pop_front()?;
+        let size = command_size(&command);
+        self.bytes -= size;
+        backlog.bytes -= size;
+        if backlog.is_throttled && backlog.bytes <= THROTTLE_BYTES / 2 {
+            backlog.is_throttled = false;
+            self.throttles.push((client, false));
+        }
+        Some(command)
+    }
+}
+
+impl Engine {
+    /// Bytes of the commands that wait for a later turn. The host uses it for back-pressure.
+    pub fn deferred_bytes(&self) -> u64 {
+        self.deferred.bytes
+    }
+
+    /// Takes the connections that the host is to stop (true) or resume reading from, in order.
+    pub fn take_throttles(&mut self) -> impl Iterator<Item = (ConnectionId, bool)> {
+        self.deferred.throttles.drain(..)
+    }
+
+    /// The number of connections whose end has not been reported.
+    pub fn connected_count(&self) -> usize {
+        let backlogs = self.deferred.by_client.values();
+        self.client_count() - backlogs.filter(|it| it.has_disconnected).count()
+    }
+
+    /// Handles deferred input. The connections share the work budget equally.
+    pub(super) fn continue_deferred(&mut self, turn: &mut Turn<'_>) {
+        const SHARES_MAX: usize = 64;
+        let waiting = self.deferred.by_client.len();
+        let shares = waiting.clamp(1, SHARES_MAX) as u64;
+        let share = self.router.cx.state.work.budget().div_ceil(shares);
+        for _ in 0..waiting {
+            let all = &self.deferred.by_client;
+            let next = all.range(self.deferred.next..).next();
+            let Some((&client, _)) = next.or_else(|| all.first_key_value()) else {
+                return;
+            };
+            let work = &mut self.router.cx.state.work;
+            if work.is_exhausted() {
+                return;
+            }
+            let (left, before) = (work.allow(share), work.done());
+            self.deferred.next = ConnectionId(client.0.wrapping_add(1));
+            self.continue_input_of(client, turn);
+            let work = &mut self.router.cx.state.work;
+            work.allow(left.saturating_sub(work.done() - before));
+        }
+    }
+
+    fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        while let Some(backlog) = self.deferred.by_client.get_mut(&client)
+            && backlog.debt == 0
+            && self.router.cx.jobs_of(client) == 0
+            && !self.router.cx.is_exhausted()
+        {
+            let has_disconnected = backlog.has_disconnected;
+            if let Some(session) = backlog.closing_session.take() {
+                self.close_session_for_client(client, session, turn);
+            } else if let Some(command) = self.deferred.pop(client) {
+                self.execute(client, command, turn);
+            } else if !has_disconnected || self.close_connection(client, turn) {
+                self.deferred.forget(client);
+            }
+        }
+    }
+}

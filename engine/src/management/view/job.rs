@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Builds one page of a list, a portion of the rows per turn. Rows that change meanwhile show their latest values.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::fmt::{self, Write};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+use hind_model::id::{AddressId, QueueId};
+use hind_model::json::Json;
+
+use super::{List, Query};
+use crate::address::registry::Address;
+use crate::context::Context;
+use crate::management::operation::Look;
+use crate::queue::Queue;
+
+/// The units of work for filtering and sorting one row.
+const SELECTING: u64 = 4;
+
+/// A kind of row that can be listed across turns.
+pub(in crate::management) trait Row: fmt::Debug + 'static {
+    /// How far the rows have been visited.
+    type Cursor: Default + fmt::Debug + Send;
+    /// Finds a row again in a later turn.
+    type Handle: fmt::Debug + Send;
+
+    /// Visits the rows of the next queue, address or connection. Returns false at the end.
+    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool;
+    fn handle(&self) -> Self::Handle;
+    /// `None` if the row no longer exists.
+    fn find<'a>(cx: &'a Context, handle: &'a Self::Handle) -> Option<&'a Self>;
+}
+
+/// A list in progress, whatever its kind of row.
+pub(in crate::management) trait ListJob: fmt::Debug + Send {
+    /// Does one turn's work. Returns its units and, at the end, the result.
+    fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>);
+}
+
+#[derive(Debug)]
+pub(super) struct Listing<T: Row> {
+    list: &'static List<T>,
+    query: Query<T>,
+    /// How many rows precede the page.
+    skipped: usize,
+    /// How many rows precede the next page.
+    end: usize,
+    /// `None` after the last row.
+    cursor: Option<T::Cursor>,
+    /// How many rows have matched the filter.
+    count: usize,
+    /// The first `end` of them in the sort order; among equals, in the order in which they were visited.
+    kept: BTreeMap<(Rank, usize), T::Handle>,
+    /// The rows of the page so far, separated by commas.
+    text: String,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Rank {
+    Ascending(SortKey),
+    Descending(Reverse<SortKey>),
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum SortKey {
+    Unordered,
+    Flag(bool),
+    Number(i64),
+    Text(String),
+}
+
+impl<T: Row> Listing<T> {
+    pub fn new(list: &'static List<T>, query: Query<T>, skipped: usize, size: usize) -> Self {
+        Self {
+            list,
+            query,
+            skipped,
+            end: skipped.saturating_add(size),
+            cursor: Some(T::Cursor::default()),
+            count: 0,
+            kept: BTreeMap::new(),
+            text: String::new(),
+        }
+    }
+
+    fn select(&mut self, row: Look<'_, T>) {
+        if !self.query.matches(row) {
+            return;
+        }
+        let key = match (self.query.sort.value)(row) {
+            Json::Flag(flag) => SortKey::Flag(flag),
+            Json::Number(number) => SortKey::Number(number),
+            Json::Text(text) => SortKey::Text(text),
+            _ => SortKey::Unordered,
+        };
+        let rank = match self.query.descending {
+            true => Rank::Descending(Reverse(key)),
+            false => Rank::Ascending(key),
+        };
+        self.count += 1;
+        self.kept.insert((rank, self.count), row.at.handle());
+        if self.kept.len() > self.end {
+            self.kept.pop_last();
+        }
+    }
+}
+
+impl<T: Row> ListJob for Listing<T> {
+    fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
+        let (budget, mut units) = (look.cx.state.work.budget(), 0);
+        while units < budget {
+            units += 1;
+            if let Some(mut cursor) = self.cursor.take() {
+                let has_more = T::visit_next(look.cx, &mut cursor, &mut |row| {
+                    units += SELECTING;
+                    self.select(look.on(row));
+                });
+                self.cursor = has_more.then_some(cursor);
+                continue;
+            }
+            let Some((_, handle)) = self.kept.pop_first() else {
+                let text = format!("{{\"data\":[{}],\"count\":{}}}", self.text, self.count);
+                return (units, Some(text.into()));
+            };
+            if self.skipped > 0 {
+                self.skipped -= 1;
+            } else if let Some(row) = T::find(look.cx, &handle) {
+                units += self.list.columns.len() as u64;
+                let comma = if self.text.is_empty() { "" } else { "," };
+                let row = self.list.row(look.on(row));
+                write!(self.text, "{comma}{row}").expect("a string accepts any text");
+            }
+        }
+        (units, None)
+    }
+}
+
+impl Row for Queue {
+    type Cursor = Option<Arc<str>>;
+    type Handle = QueueId;
+
+    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool {
+        let after = cursor.as_deref().map_or(Unbounded, Excluded);
+        let next = cx.state.queues.by_name_from(after).next();
+        *cursor = next.map(|queue| queue.name().clone());
+        next.map(visit).is_some()
+    }
+
+    fn handle(&self) -> QueueId {
+        self.id()
+    }
+
+    fn find<'a>(cx: &'a Context, id: &QueueId) -> Option<&'a Self> {
+        cx.state.queues.get(*id)
+    }
+}
+
+impl Row for Address {
+    type Cursor = Option<Arc<str>>;
+    type Handle = AddressId;
+
+    fn visit_next(cx: &Context, cursor: &mut Self::Cursor, visit: &mut dyn FnMut(&Self)) -> bool {
+        let after = cursor.as_deref().map_or(Unbounded, Excluded);
+        let next = cx.state.addresses.by_name_from(after).next();
+        *cursor = next.map(|address| address.record.name.clone());
+        next.map(visit).is_some()
+    }
+
+    fn handle(&self) -> AddressId {
+        self.record.id
+    }
+
+    fn find<'a>(cx: &'a Context, id: &AddressId) -> Option<&'a Self> {
+        cx.state.addresses.get(*id)
+    }
+}
