@@ -27,6 +27,7 @@ use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
+use super::check::turn_work;
 use super::check::{self, Violation};
 use super::limits::Limits;
 use super::network::LinkId;
@@ -108,6 +109,7 @@ const HANDSHAKE_TIMEOUT_OF_PAIR: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Process {
     node: Node,
+    work_budget: u64,
     sockets: BTreeMap<ConnectionId, Socket>,
     stomp: Arc<hind_stomp::Options>,
     mqtt: Arc<hind_mqtt::Options>,
@@ -144,8 +146,10 @@ impl Process {
             pair,
             ..settings::node(limits)
         };
+        let work_budget = turn_work::budget(seed);
         Self {
-            node: Node::new(settings, Seed(seed)),
+            node: Node::new(settings, Seed(seed)).with_work_budget(work_budget),
+            work_budget,
             sockets: BTreeMap::new(),
             stomp: Arc::new(settings::stomp()),
             mqtt: Arc::new(hind_mqtt::Options::default()),
@@ -175,9 +179,29 @@ impl Process {
 
     /// Passes an input to the node and processes all that follows from it.
     pub fn input(&mut self, now: Now, input: Input) {
-        self.node
-            .handle(self.node_time(now), input, &mut self.effects);
+        self.run_turns(now, input);
         self.settle(now);
+    }
+
+    /// Runs a turn. With a small budget, those for the work that it has left follow at once: the reference model expects a
+    /// command to take effect when it arrives.
+    fn run_turns(&mut self, now: Now, input: Input) {
+        let (now, mut next) = (self.node_time(now), Some(input));
+        while let Some(input) = next {
+            let before = (self.node.activation().serves()).then(|| self.node.engine().work_done());
+            self.node.handle(now, input, &mut self.effects);
+            if let Some(before) = before.filter(|_| self.node.activation().serves()) {
+                turn_work::check(self.node.engine().work_done() - before, self.work_budget);
+            }
+            // Simulated clients never have enough commands under way to be throttled.
+            self.node.take_throttles().for_each(drop);
+            let is_small = self.work_budget < hind_engine::work::BUDGET;
+            let goes_on = is_small && self.node.is_running_jobs();
+            let deadline = goes_on.then(|| self.node.engine().deadline(now)).flatten();
+            next = deadline
+                .filter(|at| *at <= now.monotonic)
+                .map(|_| Input::Time);
+        }
     }
 
     /// The time that the node sees, which a planted bug may shift.
@@ -381,8 +405,7 @@ impl Process {
             } else {
                 Input::Client(id, commands)
             };
-            self.node
-                .handle(self.node_time(now), input, &mut self.effects);
+            self.run_turns(now, input);
         }
     }
 

@@ -12,6 +12,7 @@ pub mod order;
 pub mod routing;
 pub mod time;
 pub mod transactions;
+pub mod turn_work;
 
 use std::fmt;
 
