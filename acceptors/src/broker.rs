@@ -32,6 +32,7 @@ use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
+use crate::supervisor::trim::trim_when_worthwhile;
 use crate::system::allocator;
 use crate::system::clock::Clock;
 use crate::system::signals::Signals;
@@ -116,6 +117,7 @@ impl Broker {
         }
         let supervisor = Supervisor::new(options, context, kept, address_sender, began);
         let timer = Arc::clone(&turn);
+        tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
         tokio::spawn(async move { timer.keep_time().await });
         tokio::spawn(async move {
             let ending = supervisor.run(&deferred, signals, stopping).await;

@@ -6,6 +6,7 @@ pub mod deferred;
 pub mod markers;
 pub mod network;
 pub(crate) mod state_report;
+pub(crate) mod trim;
 pub mod watchdog;
 
 use std::net::SocketAddr;

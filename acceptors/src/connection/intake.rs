@@ -70,6 +70,7 @@ impl Connection {
         !self.outbox.is_full()
             && !self.permits.exhausted()
             && !self.machine.paused()
+            && !self.registration.mailbox.is_throttled()
             && context
                 .backlog
                 .poll_open(cx, &mut self.backlog_asked)

@@ -40,6 +40,7 @@ use hind_tls::Certificate;
 use crate::auth::login::LoginChecker;
 use crate::connection::reattach::Reattachable;
 use crate::runtime::mailbox::Mailbox;
+use crate::runtime::turn::TIME_SLICE;
 use crate::socket::outbox::Outbox;
 use admission::Admission;
 use alarm::Alarm;
@@ -87,7 +88,7 @@ pub enum End {
 ///
 /// *Invariants*: the node is notified exactly once of the connection's beginning and once of its end; commands reach it in
 /// the machine's order; above the outbox's high-water mark neither events are taken nor bytes read; with [`Permits::MAX`]
-/// replies outstanding, or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
+/// replies outstanding, many commands deferred or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
 /// within the bounds of `drain.rs`.
 #[derive(Debug)]
 pub struct Connection {
@@ -239,8 +240,12 @@ impl Connection {
             return Poll::Pending;
         }
         let now = self.now();
-        for _ in 0..STEPS {
+        for step in 0..STEPS {
             match self.step(cx, now) {
+                // Only a connection that keeps reading can take long, so the first step needs no look at the clock.
+                Ok(true) if step > 0 && self.now().monotonic.since(now.monotonic) > TIME_SLICE => {
+                    break;
+                }
                 Ok(true) => {}
                 Ok(false) => {
                     // With a full outbox it is the socket that wakes.

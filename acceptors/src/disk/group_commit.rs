@@ -28,6 +28,7 @@ use std::time::{Duration, Instant};
 
 use hind_engine::storage::request::{Completion, Request};
 use parking_lot::{Condvar, Mutex, MutexGuard};
+use tokio::runtime::Handle;
 
 use super::bulk::BulkQueue;
 use super::pace::Pace;
@@ -39,6 +40,8 @@ pub use crate::compat::group_commit::*;
 /// Executes all requests of a list, in order, and returns the completions.
 pub type Executor = Box<dyn FnMut(&mut Vec<Request>) -> Vec<Completion> + Send>;
 
+/// After this many turns without a disk request, each further one counts as a round for [`Parking`].
+const DISKLESS_TURNS: u64 = 256;
 /// How long a worker may be blocked by the disk before another one is woken for its sockets; at most twice this.
 const WORKER_STALL: Duration = Duration::from_millis(10);
 
@@ -74,6 +77,8 @@ struct Inner {
     disk: Option<Executor>,
     /// When the running round began.
     taken: Option<Instant>,
+    /// Turns since the last one that had requests.
+    turns_without_requests: u64,
     /// How often workers have taken the disk.
     worker_rounds: u64,
     pace: Pace,
@@ -191,6 +196,7 @@ impl DiskQueue {
                 disk: None,
                 taken: None,
                 worker_rounds: 0,
+                turns_without_requests: 0,
                 pace: Pace::new(longest_wait, fast),
                 wait: Wait::None,
                 closed: false,
@@ -220,12 +226,20 @@ impl DiskQueue {
         let mut inner = self.inner.lock();
         inner.sync_requests += requests.iter().filter(|it| needs_sync(it)).count();
         inner.requests.append(requests);
+        inner.turns_without_requests = 0;
     }
 
     /// Has the queued requests executed: on this thread, which passes the completions to `answer`, by the disk thread, or
     /// in an idle flush. A worker that is `awaited` by tasks it has woken does not sync.
     pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) -> FollowUp {
         let mut inner = self.inner.lock();
+        inner.turns_without_requests += 1;
+        if inner.turns_without_requests > DISKLESS_TURNS
+            && let Ok(runtime) = Handle::try_current()
+        {
+            // Non-persistent traffic is cheaper on one worker, too.
+            self.parking.round(&runtime);
+        }
         while inner.suits_worker(awaited)
             && let Some(taken) = inner.take()
         {

@@ -2,6 +2,7 @@
 //! The queue of events from the node to one connection.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use hind_model::event::Event;
@@ -13,6 +14,8 @@ use parking_lot::Mutex;
 #[derive(Debug, Default)]
 pub struct Mailbox {
     inner: Mutex<Inner>,
+    /// Many of the connection's commands wait in the node, so its socket is not to be read.
+    is_throttled: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -20,6 +23,8 @@ struct Inner {
     events: VecDeque<Event>,
     /// The connection's task, while it sleeps.
     waker: Option<Waker>,
+    /// The throttle was lifted since the task last looked.
+    is_resumed: bool,
 }
 
 impl Mailbox {
@@ -44,10 +49,27 @@ impl Mailbox {
         !events.is_empty()
     }
 
-    /// Ready if there are events; otherwise registers the task's waker.
+    /// Stops or resumes reading from the connection. Returns the task to wake.
+    #[must_use]
+    pub fn throttle(&self, is_throttled: bool) -> Option<Waker> {
+        self.is_throttled.store(is_throttled, Ordering::Release);
+        if is_throttled {
+            return None;
+        }
+        let mut inner = self.inner.lock();
+        inner.is_resumed = true;
+        inner.waker.take()
+    }
+
+    /// Whether the connection is not to be read from.
+    pub fn is_throttled(&self) -> bool {
+        self.is_throttled.load(Ordering::Acquire)
+    }
+
+    /// Ready if there are events or reading may resume; otherwise registers the task's waker.
     pub fn poll_any(&self, cx: &Context<'_>) -> Poll<()> {
         let mut inner = self.inner.lock();
-        if !inner.events.is_empty() {
+        if std::mem::take(&mut inner.is_resumed) || !inner.events.is_empty() {
             return Poll::Ready(());
         }
         inner.waker = Some(cx.waker().clone());

@@ -3,6 +3,8 @@
 
 pub mod backlog;
 pub mod deferred;
+mod inbox;
 pub mod mailbox;
 pub mod peer_queue;
+mod timer;
 pub mod turn;

@@ -5,7 +5,7 @@
 //! at once, because the holder checks the inbox again after unlocking. So no thread sleeps on the lock or is woken for a
 //! turn, and batches grow with the load. The lock is never held across an await.
 
-use std::collections::VecDeque;
+use std::cell::Cell;
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
@@ -18,10 +18,8 @@ use hind_engine::storage::request::Completion;
 use hind_ha::Node;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
-use hind_model::command::{Command, UploadCommand};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
-use hind_model::terminus::TerminusCommand;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 use parking_lot::Mutex;
@@ -30,8 +28,10 @@ use tokio::sync::{Notify, watch};
 
 use super::backlog::Backlog;
 use super::deferred::DeferredQueue;
+use super::inbox::{Entry, Inbox};
 use super::mailbox::Mailbox;
 use super::peer_queue::PeerQueue;
+use super::timer::Timer;
 use crate::disk::group_commit::{DiskQueue, FollowUp};
 use crate::disk::volatile::VolatileDisk;
 use crate::system::clock::Clock;
@@ -55,6 +55,12 @@ pub trait NodeInterface: Send {
     fn may_serve_soon(&self) -> bool {
         true
     }
+    /// Reports each connection that is no longer to be read from (true), or is to be read from again.
+    fn take_throttles(&mut self, _report: &mut dyn FnMut(ConnectionId, bool)) {}
+    /// An estimate of the memory in use, in bytes.
+    fn footprint(&self) -> u64 {
+        0
+    }
 }
 
 impl NodeInterface for Node {
@@ -77,12 +83,29 @@ impl NodeInterface for Node {
     fn may_serve_soon(&self) -> bool {
         Node::may_serve_soon(self)
     }
+
+    fn take_throttles(&mut self, report: &mut dyn FnMut(ConnectionId, bool)) {
+        Node::take_throttles(self).for_each(|(id, is_throttled)| report(id, is_throttled));
+    }
+
+    fn footprint(&self) -> u64 {
+        Node::footprint(self)
+    }
 }
 
 /// Commands after which a turn ends and releases its effects.
 const TURN_COMMANDS: usize = 1_000;
 /// Turns one worker runs in a row before it goes back to its own work.
 const TURNS_IN_A_ROW: usize = 8;
+/// After this long a task starts no further turn, because the tasks that its turns have woken wait on the same worker.
+pub(crate) const TIME_SLICE: Duration = Duration::from_millis(2);
+/// The capacity that the list of events keeps after a burst.
+const EVENTS_KEPT: usize = 16_384;
+
+thread_local! {
+    // An empty list to leave with the node, so that a turn allocates none.
+    static SPARE_WAKERS: Cell<Vec<Waker>> = Cell::default();
+}
 
 /// Where the disk requests of a turn go.
 #[derive(Debug)]
@@ -116,6 +139,8 @@ pub struct Turn {
     elsewhere: AtomicU64,
     /// The last result of [`NodeInterface::may_serve_soon`].
     soon: AtomicBool,
+    /// The last result of [`NodeInterface::footprint`].
+    footprint: AtomicU64,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
     /// A turn panicked: the node is not to be trusted any more.
@@ -129,70 +154,6 @@ struct LockedNode {
     /// What the turn has taken from the inbox.
     inputs: Vec<Input>,
     woken: Vec<Waker>,
-}
-
-enum Entry {
-    Input(Input),
-    /// A connection and where its events go.
-    Join(ConnectionId, Arc<Mailbox>, Arc<ConnectionFacts>),
-    /// A connection is gone.
-    Leave(ConnectionId),
-}
-
-impl Entry {
-    /// How many commands it is.
-    fn commands(&self) -> usize {
-        match self {
-            Self::Input(Input::Client(_, commands)) => commands.len().max(1),
-            _ => 1,
-        }
-    }
-
-    /// About how many bytes it holds.
-    fn size(&self) -> u64 {
-        const COMMAND: u64 = size_of::<Command>() as u64;
-        let Self::Input(Input::Client(_, commands)) = self else {
-            return COMMAND;
-        };
-        let size = |command: &Command| match command {
-            Command::Send(_, send) => COMMAND + send.message.body.in_memory(),
-            Command::Terminus(_, TerminusCommand::Send(_, _, send)) => {
-                COMMAND + send.message.body.in_memory()
-            }
-            Command::Upload(_, UploadCommand::Append(bytes)) => COMMAND + bytes.len() as u64,
-            _ => COMMAND,
-        };
-        commands.iter().map(size).sum()
-    }
-}
-
-/// The entries that no turn has taken yet.
-#[derive(Default)]
-struct Inbox {
-    /// Each with its size.
-    entries: VecDeque<(Entry, u64)>,
-    /// The sum of the entries' sizes.
-    size: u64,
-}
-
-impl Inbox {
-    fn push_back(&mut self, entry: Entry) {
-        let size = entry.size();
-        self.size += size;
-        self.entries.push_back((entry, size));
-    }
-
-    fn push_front(&mut self, entry: Entry) {
-        let size = entry.size();
-        self.size += size;
-        self.entries.push_front((entry, size));
-    }
-
-    fn pop_front(&mut self) -> Option<Entry> {
-        let (entry, size) = self.entries.pop_front()?;
-        self.size -= size;
-        Some(entry)
-    }
 }
 
 impl fmt::Debug for Turn {
@@ -233,6 +194,7 @@ impl Turn {
             began: AtomicU64::new(0),
             elsewhere: AtomicU64::new(0),
             soon: AtomicBool::new(true),
+            footprint: AtomicU64::new(0),
             topology: watch::Sender::default(),
             broken: AtomicBool::new(false),
         }
@@ -285,6 +247,11 @@ impl Turn {
         self.soon.load(Ordering::Relaxed)
     }
 
+    /// The result of [`NodeInterface::footprint`] at the end of the last turn.
+    pub fn footprint(&self) -> u64 {
+        self.footprint.load(Ordering::Relaxed)
+    }
+
     /// The current topology; `None` for a broker without a peer or cluster.
     pub fn topology(&self) -> Option<Arc<Topology>> {
         self.topology.borrow().clone()
@@ -308,20 +275,26 @@ impl Turn {
     }
 
     fn run(&self) {
+        let mut first_began = None;
         for _ in 0..TURNS_IN_A_ROW {
             if self.inbox.lock().entries.is_empty() {
                 return;
+            }
+            if first_began.is_some_and(|began| self.clock.monotonic().since(began) > TIME_SLICE) {
+                break;
             }
             let Some(mut locked) = self.locked.try_lock() else {
                 // The holder looks into the inbox again after it has let go of the lock.
                 return;
             };
             let outcome = panic::catch_unwind(AssertUnwindSafe(|| self.run_once(&mut locked)));
-            self.began.store(0, Ordering::Relaxed);
-            let mut woken = std::mem::take(&mut locked.woken);
+            let began = self.began.swap(0, Ordering::Relaxed);
+            first_began = first_began.or((began != 0).then(|| Instant::from_nanos(began)));
+            let mut woken = std::mem::replace(&mut locked.woken, SPARE_WAKERS.take());
             drop(locked);
             self.serve_disk(outcome.as_ref().is_ok_and(|awaited| *awaited));
             woken.drain(..).for_each(Waker::wake);
+            SPARE_WAKERS.set(woken);
             if outcome.is_err() {
                 self.broken.store(true, Ordering::Release);
                 self.deferred.node_panicked();
@@ -353,6 +326,8 @@ impl Turn {
             .store(elsewhere.map_or(0, Instant::as_nanos), Ordering::Relaxed);
         self.soon
             .store(locked.node.may_serve_soon(), Ordering::Relaxed);
+        self.footprint
+            .store(locked.node.footprint(), Ordering::Relaxed);
         let waiting = self.inbox.lock().size;
         self.backlog.set(locked.node.backlog() + waiting);
         deferred || moved || !locked.woken.is_empty()
@@ -406,6 +381,13 @@ impl Turn {
             self.topology.send_replace(Some(topology));
         }
         deliver(&mut effects.events, &locked.mailboxes, &mut locked.woken);
+        effects.events.shrink_to(EVENTS_KEPT);
+        locked.node.take_throttles(&mut |id, is_throttled| {
+            let mailbox = locked.mailboxes.get(&id);
+            locked
+                .woken
+                .extend(mailbox.and_then(|it| it.throttle(is_throttled)));
+        });
         let deferred = !effects.doors.is_empty()
             || !effects.notices.is_empty()
             || !effects.turnings.is_empty()
@@ -469,7 +451,11 @@ impl Turn {
                     self.submit(Input::Time);
                 }
                 () = self.timer.moved.notified() => {}
-                () = self.resume.notified() => self.run(),
+                () = self.resume.notified() => {
+                    self.run();
+                    // The next notification may be there already.
+                    tokio::task::yield_now().await;
+                }
                 () = self.idle_flush.notified() => self.flush_when_idle().await,
             }
         }
@@ -478,6 +464,9 @@ impl Turn {
 
 async fn sleep_until(clock: Clock, deadline: Option<Instant>) {
     match deadline {
+        // Unfinished work continues as soon as the worker has served its sockets. A timer would either wait for the next
+        // millisecond or not yield at all.
+        Some(deadline) if deadline <= clock.monotonic() => tokio::task::yield_now().await,
         Some(deadline) => tokio::time::sleep_until(clock.at(deadline)).await,
         None => std::future::pending().await,
     }
@@ -497,57 +486,5 @@ fn deliver(
             // The connection has gone before its events came.
             None => while same.next().is_some() {},
         }
-    }
-}
-
-/// The timer for the node's deadline.
-///
-/// It is reset only for an earlier deadline. A later one costs just one needless wake-up.
-#[derive(Debug)]
-struct Timer {
-    wanted: AtomicU64,
-    awaited: AtomicU64,
-    moved: Notify,
-}
-
-impl Default for Timer {
-    fn default() -> Self {
-        Self {
-            wanted: AtomicU64::new(u64::MAX),
-            awaited: AtomicU64::new(u64::MAX),
-            moved: Notify::new(),
-        }
-    }
-}
-
-impl Timer {
-    /// Sets the deadline. Returns whether the timer's task had to be woken.
-    fn set(&self, deadline: Option<Instant>) -> bool {
-        let wanted = deadline.map_or(u64::MAX, Instant::as_nanos);
-        self.wanted.store(wanted, Ordering::SeqCst);
-        let earlier = wanted < self.awaited.load(Ordering::SeqCst);
-        if earlier {
-            self.moved.notify_one();
-        }
-        earlier
-    }
-
-    /// The deadline to sleep until.
-    fn arm(&self) -> Option<Instant> {
-        let mut wanted = self.wanted.load(Ordering::SeqCst);
-        loop {
-            self.awaited.store(wanted, Ordering::SeqCst);
-            let again = self.wanted.load(Ordering::SeqCst);
-            if again >= wanted {
-                return (wanted < u64::MAX).then(|| Instant::from_nanos(wanted));
-            }
-            wanted = again;
-        }
-    }
-
-    /// Clears the deadline that has passed; the next turn sets a new one.
-    fn fired(&self) {
-        self.wanted.store(u64::MAX, Ordering::SeqCst);
-        self.awaited.store(u64::MAX, Ordering::SeqCst);
     }
 }

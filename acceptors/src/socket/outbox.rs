@@ -81,12 +81,18 @@ impl Outbox {
     ) -> Poll<io::Result<()>> {
         const SLICES: usize = 64;
         while !self.is_empty() {
-            let mut slices = [IoSlice::new(&[]); SLICES];
-            let used = self.segments.len().min(SLICES);
-            for (slice, segment) in slices.iter_mut().zip(&self.segments) {
-                *slice = IoSlice::new(segment);
-            }
-            let writing = Pin::new(&mut *socket).poll_write_vectored(cx, &slices[..used]);
+            let socket = Pin::new(&mut *socket);
+            let writing = if let (Some(only), 1) = (self.segments.front(), self.segments.len()) {
+                // `send` goes straight to the socket; `writev` passes through the file layer first.
+                socket.poll_write(cx, only)
+            } else {
+                let mut slices = [IoSlice::new(&[]); SLICES];
+                let used = self.segments.len().min(SLICES);
+                for (slice, segment) in slices.iter_mut().zip(&self.segments) {
+                    *slice = IoSlice::new(segment);
+                }
+                socket.poll_write_vectored(cx, &slices[..used])
+            };
             let written = ready!(writing)?;
             if written == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));

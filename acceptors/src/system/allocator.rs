@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Makes glibc return freed memory to the system: once after the start, and continuously where memory is scarce.
+//! Makes glibc return freed memory to the system: after the start, after a backlog, and continuously where memory is scarce.
 
 #[doc(hidden)]
 pub use crate::compat::allocator::*;
