@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Parks idle workers under write load or purely non-persistent load, so that they do not compete with the one that runs the turn.
+//! Parks idle workers under write load or purely non-persistent load, so that they do not compete with the one that runs the
+//! turn.
 //!
 //! Two workers that share a load cost more than one that has all of it: each wakes the other for half of a batch, and frees
 //! what the other has allocated. So while the write load is high and one worker can bear it, the others wait here. Under
@@ -97,7 +98,8 @@ impl Parking {
         self.rounds.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// Counts a round of the disk thread, or a turn of a broker that writes nothing. If there are many, parks the other workers of `runtime`.
+    /// Counts a round of the disk thread, or a turn of a broker that writes nothing. If there are many, parks the other
+    /// workers of `runtime`.
     pub fn round(self: &Arc<Self>, runtime: &Handle) {
         let rounds = self.count_round();
         if self.others == 0 || self.is_complete() {
