@@ -57,7 +57,9 @@ class Stomp(Link):
         super().__init__(port)
         self.unread = b""
         self.replies = ""
-        self.socket.sendall(frame("CONNECT", "accept-version:1.2", "host:localhost", f"login:{USER}", f"passcode:{PASSWORD}"))
+        # Without a heart-beat of an hour, the broker would close a connection that is idle during a long measurement.
+        login = f"login:{USER}", f"passcode:{PASSWORD}"
+        self.socket.sendall(frame("CONNECT", "accept-version:1.2", "host:localhost", "heart-beat:3600000,0", *login))
         self.read(b"CONNECTED")
 
     def read(self, command: bytes, count: int = 1) -> bytes:
