@@ -98,8 +98,8 @@ impl Engine {
         true
     }
 
-    /// Closes the consumers of a connection, or of one of its sessions. If the work budget ends first, stops the others so
-    /// that they do not receive what the closed ones return, and returns false.
+    /// Closes the consumers of a connection, or of one of its sessions. If the work budget ends first, stops the session
+    /// of the next one, so that it does not receive what the closed ones return, and returns false.
     pub(super) fn close_consumers(
         &mut self,
         from: ConnectionId,

@@ -172,12 +172,7 @@ impl Transactions {
             .large_commits
             .is_large(&mut router.cx, &transaction.operations)
         {
-            let session = Some(transaction.session);
-            let requester = Requester {
-                from,
-                session,
-                ticket,
-            };
+            let requester = Requester::local(from, transaction.session, ticket);
             return self
                 .large_commits
                 .begin(router, requester, transaction, turn);

@@ -27,10 +27,10 @@ use crate::turn::Turn;
 /// The client that waits for a commit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Requester {
-    pub from: ConnectionId,
+    from: ConnectionId,
     /// The session of a local transaction; `None` for an XA branch.
-    pub session: Option<SessionId>,
-    pub ticket: Option<Ticket>,
+    session: Option<SessionId>,
+    ticket: Option<Ticket>,
 }
 
 /// The large commits in progress.
@@ -180,6 +180,22 @@ impl LargeCommits {
 }
 
 impl Requester {
+    pub fn local(from: ConnectionId, session: SessionId, ticket: Option<Ticket>) -> Self {
+        Self {
+            from,
+            session: Some(session),
+            ticket,
+        }
+    }
+
+    pub fn of_branch(from: ConnectionId, ticket: Ticket) -> Self {
+        Self {
+            from,
+            session: None,
+            ticket: Some(ticket),
+        }
+    }
+
     fn answer(self, cx: &mut Context, refusal: Option<Refusal>, turn: &mut Turn<'_>) {
         let refusal = refusal.map(|refusal| match self.session {
             Some(_) => refusal,

@@ -32,12 +32,7 @@ impl Transactions {
         } = &command
             && let Some(transaction) = self.take_large_branch(router, from, session, xid)
         {
-            let (session, ticket) = (None, Some(ticket));
-            let requester = Requester {
-                from,
-                session,
-                ticket,
-            };
+            let requester = Requester::of_branch(from, ticket);
             return self
                 .large_commits
                 .begin(router, requester, transaction, turn);
