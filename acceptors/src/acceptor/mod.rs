@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -146,27 +147,49 @@ impl Acceptor {
         }
         // A broken socket fails at the first read.
         let _ = socket.set_nodelay(self.options.tcp_no_delay);
-        let (acceptor, closing) = (Arc::clone(self), self.closing.lock().clone());
-        self.connections.spawn(async move {
-            let serving = acceptor.serve(socket, peer, closing.handshakes);
-            closing.disconnect.run_until_cancelled(serving).await;
-            drop((slot, permit));
-        });
+        self.spawn(socket, peer, slot, permit);
     }
 
-    /// Runs a connection from its handshake to its end. The handshake's future is boxed, so that its memory is freed before the
-    /// connection becomes idle.
-    async fn serve(&self, socket: TcpStream, peer: SocketAddr, handshakes: CancellationToken) {
+    /// Starts the task that runs a connection from its handshake to its end.
+    ///
+    /// The task's size counts towards the memory of every idle connection. So the handshake is boxed, and futures are pinned
+    /// where they are created: one that is passed to another is stored twice.
+    fn spawn(
+        self: &Arc<Self>,
+        socket: TcpStream,
+        peer: SocketAddr,
+        slot: ConnectionSlot,
+        permit: ClientPermit,
+    ) {
+        let Closing {
+            handshakes,
+            disconnect,
+        } = self.closing.lock().clone();
         let account = self.context.login_budget.open();
         let socket = Metered::new(socket, Arc::clone(&account));
-        let entering = Box::pin(self.enter(socket, peer, handshakes, Admission::All));
-        if let Some((connection, peer)) = entering.await {
-            let end = connection.serve().await;
-            self.log_end(peer, &end);
-        }
-        if account.was_refused() {
-            self.log_over_login_budget(peer);
-        }
+        let acceptor = Arc::clone(self);
+        let entering =
+            Box::pin(
+                async move { (acceptor.enter(socket, peer, handshakes, Admission::All)).await },
+            );
+        self.connections.spawn(async move {
+            let (ConnectionSlot(acceptor), _permit) = (&slot, &permit);
+            let mut serving = pin!(async {
+                if let Some((connection, peer)) = entering.await {
+                    let end = connection.serve().await;
+                    acceptor.log_end(peer, &end);
+                }
+                if account.was_refused() {
+                    acceptor.log_over_login_budget(peer);
+                }
+            });
+            let mut disconnected = pin!(disconnect.cancelled());
+            poll_fn(|cx| match serving.as_mut().poll(cx) {
+                Poll::Ready(()) => Poll::Ready(()),
+                Poll::Pending => disconnected.as_mut().poll(cx),
+            })
+            .await;
+        });
     }
 
     /// Reads the PROXY header if one is required, and starts the connection. Returns it with the client's address.

@@ -24,7 +24,7 @@ use std::io;
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -62,7 +62,7 @@ const LINGER: Duration = Duration::from_secs(3);
 
 thread_local! {
     // What the connections of one worker share, because only one of them is polled at a time.
-    static SHARED_OUT: Cell<Outbound> = Cell::default();
+    static SHARED_OUT: Cell<Option<Box<Outbound>>> = const { Cell::new(None) };
 }
 
 /// Why a connection ends.
@@ -197,34 +197,40 @@ impl Connection {
     ///
     /// This future holds only pointers, because its size counts towards the memory of every idle connection.
     pub async fn serve(mut self: Box<Self>) -> End {
-        let first = self.feed(self.now());
-        let mut end = match first {
-            Ok(()) => poll_fn(|cx| self.poll(cx)).await,
-            Err(end) => end,
-        };
-        end = self.drain.reason(end);
-        while matches!(end, End::Gone(_)) && self.awaits_reattach() {
-            end = poll_fn(|cx| self.poll(cx)).await;
-        }
+        let mut is_first = true;
+        let end = poll_fn(|cx| self.poll_to_end(cx, std::mem::take(&mut is_first))).await;
         self.submit();
         if let Some(reattachable) = &mut self.reattachable {
             reattachable.end(&self.registration.context.names);
         }
         let is_there = !matches!(self.wire, Wire::Lost);
         let may_write = is_there && !matches!(end, End::Gone(Some(_)));
-        let closing = self.close();
-        if may_write {
-            closing.await;
+        self.close(may_write, end).await
+    }
+
+    /// Polls until the connection is over. A broken socket does not end one whose client may reattach.
+    fn poll_to_end(&mut self, cx: &mut Context<'_>, is_first: bool) -> Poll<End> {
+        let failed = is_first.then(|| self.feed(self.now()).err()).flatten();
+        let mut end = match failed {
+            Some(end) => end,
+            None => ready!(self.poll(cx)),
+        };
+        end = self.drain.reason(end);
+        while matches!(end, End::Gone(_)) && self.awaits_reattach() {
+            end = ready!(self.poll(cx));
         }
-        end
+        Poll::Ready(end)
     }
 
     /// Unregisters from the node. The returned future gives the peer a bounded time to read the remaining output.
-    fn close(self: Box<Self>) -> Pin<Box<impl Future<Output = ()>>> {
+    fn close(self: Box<Self>, may_write: bool, end: End) -> Pin<Box<impl Future<Output = End>>> {
         let Self { wire, outbox, .. } = *self;
-        Box::pin(async {
-            // Whether the peer has taken its last bytes changes nothing any more.
-            let _ = tokio::time::timeout(LINGER, close_gracefully(wire, outbox)).await;
+        Box::pin(async move {
+            if may_write {
+                // Whether the peer has taken its last bytes changes nothing any more.
+                let _ = tokio::time::timeout(LINGER, close_gracefully(wire, outbox)).await;
+            }
+            end
         })
     }
 
@@ -363,7 +369,7 @@ impl Connection {
         &mut self,
         call: impl FnOnce(&mut dyn protocol::Connection, &mut Outbound) -> R,
     ) -> Result<R, End> {
-        let mut out = SHARED_OUT.take();
+        let mut out = SHARED_OUT.take().unwrap_or_default();
         let machine = &mut *self.machine;
         let called = panic::catch_unwind(AssertUnwindSafe(|| call(machine, &mut out)));
         let Ok(result) = called else {
@@ -378,7 +384,7 @@ impl Connection {
             self.check_login(login);
         }
         let close = out.close.take();
-        SHARED_OUT.set(out);
+        SHARED_OUT.set(Some(out));
         match close {
             None => Ok(result),
             Some(Close::Orderly) => Err(End::Orderly),
