@@ -114,6 +114,11 @@ impl<K: Copy + Ord, V> IdMap<K, V> {
         Some(value)
     }
 
+    /// Frees the spare capacity of the last chunk.
+    pub fn shrink_to_fit(&mut self) {
+        self.tail.shrink_to_fit();
+    }
+
     /// The entry with the lowest key.
     pub fn first(&self) -> Option<(K, &V)> {
         self.chunk(0).front().map(|(key, value)| (*key, value))

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use hind_model::id::PacketId;
 use rustc_hash::FxHashMap;
 
+use crate::id_map::IdMap;
 use crate::storage::record::Flight;
 
 /// Packet ids in use.
@@ -14,7 +15,8 @@ use crate::storage::record::Flight;
 /// current connection, which is what its Receive Maximum limits.
 #[derive(Debug, Default)]
 pub struct Packets {
-    sent: FxHashMap<PacketId, Sent>,
+    /// Ids are assigned and acknowledged in order, which a hash table would turn into a cache miss each.
+    sent: IdMap<PacketId, Sent>,
     received: FxHashMap<PacketId, Received>,
     inbound: BTreeSet<PacketId>,
     /// The last id assigned.
@@ -97,7 +99,7 @@ impl Packets {
         loop {
             self.last = self.last.checked_add(1).unwrap_or(1);
             let packet = PacketId(self.last);
-            if !self.sent.contains_key(&packet) && !self.received.contains_key(&packet) {
+            if !self.sent.contains_key(packet) && !self.received.contains_key(&packet) {
                 self.sent.insert(packet, Sent { flight, now: true });
                 self.open += 1;
                 return packet;
@@ -107,7 +109,7 @@ impl Packets {
 
     /// Counts a message as sent again on the current connection.
     pub fn resend(&mut self, packet: PacketId) {
-        if let Some(sent) = self.sent.get_mut(&packet).filter(|sent| !sent.now) {
+        if let Some(sent) = self.sent.get_mut(packet).filter(|sent| !sent.now) {
             sent.now = true;
             self.open += 1;
         }
@@ -115,7 +117,7 @@ impl Packets {
 
     /// Records an in-flight message under its id, unless it is known already.
     pub fn put(&mut self, packet: PacketId, flight: Flight) {
-        let sent = self.sent.get(&packet);
+        let sent = self.sent.get(packet);
         if sent.is_none_or(|sent| sent.flight != flight) {
             self.completed(packet);
             self.sent.insert(packet, Sent { flight, now: false });
@@ -125,7 +127,7 @@ impl Packets {
 
     /// The in-flight message with this packet id.
     pub fn flight(&self, packet: PacketId) -> Option<Flight> {
-        self.sent.get(&packet).map(|sent| sent.flight)
+        self.sent.get(packet).map(|sent| sent.flight)
     }
 
     /// Whether the id is between PUBREC and PUBCOMP.
@@ -135,7 +137,7 @@ impl Packets {
 
     /// Records a PUBREC. The id stays in use.
     pub fn received(&mut self, packet: PacketId) {
-        let now = self.sent.remove(&packet).is_some_and(|sent| sent.now);
+        let now = self.sent.remove(packet).is_some_and(|sent| sent.now);
         self.put_received(packet);
         if let Some(received) = self.received.get_mut(&packet) {
             received.now = now;
@@ -152,7 +154,7 @@ impl Packets {
 
     /// Frees an outbound id in any state.
     pub fn completed(&mut self, packet: PacketId) {
-        let sent = self.sent.remove(&packet).is_some_and(|sent| sent.now);
+        let sent = self.sent.remove(packet).is_some_and(|sent| sent.now);
         let received = self.received.remove(&packet);
         if sent || received.is_some_and(|received| received.now) {
             self.open -= 1;
@@ -162,9 +164,7 @@ impl Packets {
     /// The in-flight messages, ordered by packet id.
     pub fn all_sent(&self) -> Vec<(PacketId, Flight)> {
         let sent = self.sent.iter();
-        let mut all: Vec<_> = sent.map(|(packet, sent)| (*packet, sent.flight)).collect();
-        all.sort_unstable_by_key(|(packet, _)| *packet);
-        all
+        sent.map(|(packet, sent)| (packet, sent.flight)).collect()
     }
 
     /// The ids that wait for PUBCOMP, in the order of their PUBRECs.
@@ -202,7 +202,7 @@ impl Packets {
     /// # Panics
     /// If one does not hold.
     pub fn check(&self) {
-        let both = |packet: &PacketId| self.received.contains_key(packet);
+        let both = |packet: PacketId| self.received.contains_key(&packet);
         assert!(
             !self.sent.keys().any(both),
             "a packet id is both sent and received"
