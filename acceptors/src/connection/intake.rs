@@ -52,7 +52,12 @@ impl Connection {
             // The prefix is copied, because the data that follows is usually much longer.
             shared.extend_from_slice(&self.input);
         }
-        let done = arrived(self.wire.poll_read(cx, &mut shared)).and_then(|any| {
+        let read = self.wire.poll_read(cx, &mut shared);
+        if let Poll::Ready(Ok(bytes)) = read {
+            self.wire
+                .set_low_water(self.coalescing.read(now.monotonic, bytes));
+        }
+        let done = arrived(read).and_then(|any| {
             if any && is_short {
                 self.input = BytesMut::new();
             }

@@ -7,6 +7,7 @@
 
 mod admission;
 mod alarm;
+mod coalescing;
 mod context;
 mod drain;
 mod intake;
@@ -44,6 +45,7 @@ use crate::runtime::turn::TIME_SLICE;
 use crate::socket::outbox::Outbox;
 use admission::Admission;
 use alarm::Alarm;
+use coalescing::Coalescing;
 pub use context::SharedContext;
 use drain::Drain;
 pub(crate) use intake::close_gracefully;
@@ -108,6 +110,7 @@ pub struct Connection {
     backlog_asked: u64,
     alarm: Alarm,
     read_order: ReadOrder,
+    coalescing: Coalescing,
     /// The next check for a socket error while the connection is not being read.
     probe: Option<Instant>,
     drain: Drain,
@@ -186,6 +189,7 @@ impl Connection {
             backlog_asked: 0,
             alarm: Alarm::default(),
             read_order: ReadOrder::new(id),
+            coalescing: Coalescing::default(),
             probe: None,
             drain: Drain::default(),
             reattachable: None,
@@ -278,6 +282,10 @@ impl Connection {
         let expired = self.expire(cx, now)?;
         self.submit();
         let was_full = self.outbox.is_full();
+        if !self.outbox.is_empty() {
+            self.wire
+                .set_low_water(self.coalescing.wrote(now.monotonic));
+        }
         let is_flushed = self.write(cx, now)?;
         self.account_for_step(read, is_flushed)?;
         Ok(arrived || handled || read || expired || (was_full && !self.outbox.is_full()))
@@ -335,6 +343,7 @@ impl Connection {
         self.probe = (self.machine.paused()).then(|| self.probe.unwrap_or_else(next));
         let others = handshake.into_iter().chain(self.probe);
         let others = others.chain(self.drain.deadline());
+        let others = others.chain(self.coalescing.deadline());
         let deadline = self.machine.deadline().into_iter().chain(others).min();
         if self
             .alarm
@@ -348,6 +357,8 @@ impl Connection {
             ..now
         };
         self.drain.check(now)?;
+        self.wire
+            .set_low_water(self.coalescing.expire(now.monotonic));
         if let Some(handshake) = self.entrance.handshake
             && handshake.until <= now.monotonic
         {

@@ -12,9 +12,9 @@ use tokio::io::AsyncWrite;
 use tokio_util::io::poll_read_buf;
 
 use super::websocket::WebSocket;
-use crate::socket::Socket;
 use crate::socket::login_budget::Account;
 use crate::socket::outbox::Outbox;
+use crate::socket::{Socket, low_water};
 
 /// The transport under a protocol machine.
 #[derive(Debug)]
@@ -84,6 +84,13 @@ impl Wire {
         if let Some(socket) = self.socket() {
             // A failure only delays the acknowledgement.
             let _ = socket.tcp().set_quickack(true);
+        }
+    }
+
+    /// Sets how many bytes must arrive before the socket wakes its task, if a new mark is given.
+    pub(super) fn set_low_water(&self, mark: Option<u32>) {
+        if let (Some(mark), Some(socket)) = (mark, self.socket()) {
+            low_water::set(socket.tcp(), mark);
         }
     }
 

@@ -2,6 +2,7 @@
 //! The byte streams of connections: TCP, in the clear or under TLS.
 
 pub mod login_budget;
+pub(crate) mod low_water;
 pub mod outbox;
 pub(crate) mod tls;
 
