@@ -142,7 +142,7 @@ pub struct Queue {
     values: Option<Box<LastValues>>,
     /// The length that a ring queue may keep: its length when it was last trimmed.
     ring_len: usize,
-    last_slow_check: Option<LastCheck>,
+    last_slow_check: Option<Box<LastCheck>>,
     /// Boxed, because most queues have one and a node of the map has space for eleven.
     pub(crate) consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
     /// The number of termini whose links are attached or may resume.

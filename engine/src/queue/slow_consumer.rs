@@ -55,7 +55,7 @@ impl Queue {
         let is_first = self.last_slow_check.is_none();
         let added = self.counters.added;
         self.last_slow_check
-            .get_or_insert(LastCheck { at: now, added });
+            .get_or_insert_with(|| Box::new(LastCheck { at: now, added }));
         is_first
     }
 
@@ -72,7 +72,9 @@ impl Queue {
         now: Instant,
     ) -> Vec<(ConsumerKey, Rate)> {
         let added = self.counters.added;
-        let before = self.last_slow_check.replace(LastCheck { at: now, added });
+        let before = self
+            .last_slow_check
+            .replace(Box::new(LastCheck { at: now, added }));
         let time = before
             .as_ref()
             .map_or(Duration::ZERO, |it| now.since(it.at));

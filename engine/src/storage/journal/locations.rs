@@ -3,8 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use hind_model::id::MessageId;
-
 use super::head::generation;
 use crate::id_map::IdMap;
 use crate::storage::record::Key;
@@ -22,7 +20,8 @@ pub(super) struct Location {
 /// *Invariants*: all locations are within 2³² segments below `newest`, so the low 32 bits identify a segment.
 #[derive(Debug, Default)]
 pub(super) struct Locations {
-    messages: IdMap<MessageId, Packed>,
+    /// The kinds of keys that can number millions; see [`numerous`].
+    by_kind: [IdMap<u64, Packed>; KINDS],
     others: BTreeMap<Key, Packed>,
     newest: Segment,
 }
@@ -33,15 +32,32 @@ struct Packed {
     size: u32,
 }
 
+const KINDS: usize = 8;
+
+/// The index of a key's map and its id, if it is of a kind that has a map of its own. Those maps take a third of the memory.
+fn numerous(key: Key) -> Option<(usize, u64)> {
+    Some(match key {
+        Key::Message(id) => (0, id.0),
+        Key::DuplicateId(sequence) => (1, sequence),
+        Key::Address(id) => (2, id.0),
+        Key::Queue(id) => (3, id.0),
+        Key::Retained(id) => (4, id.0),
+        Key::ClientSession(id) => (5, id.0),
+        Key::Subscription(id) => (6, id.0),
+        Key::PreparedSend(id) => (7, id.0),
+        _ => return None,
+    })
+}
+
 impl Locations {
     pub fn len(&self) -> usize {
-        self.messages.len() + self.others.len()
+        self.by_kind.iter().map(IdMap::len).sum::<usize>() + self.others.len()
     }
 
     pub fn get(&self, key: Key) -> Option<Location> {
-        let packed = match key {
-            Key::Message(id) => self.messages.get(id),
-            key => self.others.get(&key),
+        let packed = match numerous(key) {
+            Some((kind, id)) => self.by_kind[kind].get(id),
+            None => self.others.get(&key),
         };
         packed.map(|packed| self.unpack(*packed))
     }
@@ -54,17 +70,17 @@ impl Locations {
             size: u32::try_from(location.size)
                 .expect("a record is at most a head longer than 1 GiB"),
         };
-        let before = match key {
-            Key::Message(id) => self.messages.insert(id, packed),
-            key => self.others.insert(key, packed),
+        let before = match numerous(key) {
+            Some((kind, id)) => self.by_kind[kind].insert(id, packed),
+            None => self.others.insert(key, packed),
         };
         before.map(|packed| self.unpack(packed))
     }
 
     pub fn remove(&mut self, key: Key) -> Option<Location> {
-        let packed = match key {
-            Key::Message(id) => self.messages.remove(id),
-            key => self.others.remove(&key),
+        let packed = match numerous(key) {
+            Some((kind, id)) => self.by_kind[kind].remove(id),
+            None => self.others.remove(&key),
         };
         packed.map(|packed| self.unpack(packed))
     }
@@ -80,6 +96,8 @@ impl Locations {
 
 #[cfg(test)]
 mod tests {
+    use hind_model::id::MessageId;
+
     use super::*;
 
     #[test]
