@@ -152,7 +152,7 @@ impl Engine {
         self.router.deploy_all(turn);
         self.transactions
             .large_commits
-            .resume(&self.router.cx, true);
+            .resume(&mut self.router.cx, true);
         self.scans.start(&self.router, turn.now.monotonic);
     }
 

@@ -73,23 +73,33 @@ impl Context {
 
     /// Leaves settlements for later turns.
     pub(crate) fn defer_settlements(&mut self, settlements: Settlements) {
-        for id in &settlements.suspended {
-            if let Some(queue) = self.state.queues.get_mut(*id) {
-                queue.pauses.returning += 1;
-            }
-        }
+        self.suspend_queues(&settlements.suspended);
         self.begin_job(settlements.from);
         self.settlements.push_back(settlements);
     }
 
     /// Resumes the queues and the connection that have waited for settlements.
     pub(crate) fn end_settlements(&mut self, settlements: Settlements, turn: &mut Turn<'_>) {
-        for id in settlements.suspended {
+        self.resume_queues(settlements.suspended);
+        self.end_job(settlements.from, turn);
+    }
+
+    /// Stops delivery from queues to which messages are about to return.
+    pub(crate) fn suspend_queues(&mut self, queues: &[QueueId]) {
+        for id in queues {
+            if let Some(queue) = self.state.queues.get_mut(*id) {
+                queue.pauses.returning += 1;
+            }
+        }
+    }
+
+    /// Undoes [`Context::suspend_queues`].
+    pub(crate) fn resume_queues(&mut self, queues: Vec<QueueId>) {
+        for id in queues {
             if let Some(queue) = self.state.queues.get_mut(id) {
                 queue.pauses.returning -= 1;
                 self.mark_dirty(id);
             }
         }
-        self.end_job(settlements.from, turn);
     }
 }

@@ -21,7 +21,6 @@ use crate::storage::Level;
 use crate::storage::file::File;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{Heuristic, Record};
-use crate::transaction::conclude::end_branch_heuristically;
 use crate::turn::Turn;
 
 impl Engine {
@@ -128,7 +127,7 @@ impl Engine {
         merge_item(&mut self.router, target, item, body, turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;
-            commits.resume(&self.router.cx, false);
+            commits.resume(&mut self.router.cx, false);
         }
     }
 
@@ -212,6 +211,7 @@ impl Engine {
         how: Heuristic,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        end_branch_heuristically(&mut self.router, xid, how, turn)
+        self.transactions
+            .end_branch_heuristically(&mut self.router, None, xid, how, turn)
     }
 }

@@ -85,15 +85,14 @@ const JOBS: &[Job] = &[
         deadline: |engine, now| at_once(!engine.router.cx.settlements.is_empty(), now),
         run: |engine, turn| continue_settlements(&mut engine.router, turn),
     },
-    // Large commits.
+    // Large commits and XA branches.
     Job {
         trigger: Trigger::EndOfTurn(can_commit),
         deadline: |engine, now| at_once(can_commit(engine), now),
         run: |engine, turn| {
             engine
                 .transactions
-                .large_commits
-                .step(&mut engine.router, turn)
+                .continue_large_commit(&mut engine.router, turn)
         },
     },
     // Addresses that are deleted with many queues.

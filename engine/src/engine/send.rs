@@ -170,9 +170,14 @@ impl Engine {
                 .abort_upload_of(&mut self.router.cx, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
         }
-        let Some(mut executed) =
-            self.management
-                .execute(&mut self.router, from, session, send, turn)?
+        let Some(mut executed) = self.management.execute(
+            &mut self.router,
+            &mut self.transactions,
+            from,
+            session,
+            send,
+            turn,
+        )?
         else {
             return Ok(());
         };

@@ -40,6 +40,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
+use crate::transaction::Transactions;
 use crate::turn::{Turn, Unit};
 use audit::{End, audit_end, audit_request};
 use bulk_operation::{BulkOperation, Pending};
@@ -182,6 +183,7 @@ impl Management {
     pub(crate) fn execute(
         &mut self,
         router: &mut Router,
+        transactions: &mut Transactions,
         from: ConnectionId,
         session: SessionId,
         send: &Send,
@@ -220,6 +222,7 @@ impl Management {
         let mut call = operation::Call {
             management: self,
             router,
+            transactions,
             turn,
             from,
             session,

@@ -14,6 +14,7 @@ use crate::address::registry::Address;
 use crate::context::Context;
 use crate::queue::Queue;
 use crate::routing::Router;
+use crate::transaction::Transactions;
 use crate::turn::Turn;
 
 pub use crate::failure::Failure;
@@ -115,6 +116,7 @@ impl<'a> Arguments<'a> {
 pub struct Call<'a, 't> {
     pub(super) management: &'a mut Management,
     pub(super) router: &'a mut Router,
+    pub(super) transactions: &'a mut Transactions,
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,

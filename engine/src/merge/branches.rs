@@ -2,9 +2,10 @@
 //! Merges prepared XA branches: the transaction manager will ask the active broker for them, whichever broker prepared them.
 //!
 //! The source sends a branch's acknowledgements and messages first, then the branch record, and the target commits them all in
-//! one unit. For the branches that both had prepared, the source lists those that are still in doubt there.
+//! one unit. For the branches that both had prepared, the source lists those that are still in doubt there. A
+//! branch that is in doubt and stored in parts is sent as an ordinary one, so that the target never has only some of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
 
@@ -16,7 +17,7 @@ use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
 use crate::state::State;
-use crate::state::commit_part::CommitPart;
+use crate::state::commit_part::{CommitPart, Decision, StoredParts};
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
 use crate::transaction::end::undo_operations;
@@ -77,12 +78,17 @@ pub(super) fn end_finished_branches(
     waiting: &[PreparedId],
     turn: &mut Turn<'_>,
 ) {
+    let commits = router.cx.state.prepared.commit_parts();
     let branches = router.cx.state.prepared.iter().map(|(record, _)| record);
     let ended = branches.filter(|record| {
         let is_common = !target.is_new(record.id.0) && record.heuristic.is_none();
-        is_common && !waiting.contains(&record.id)
+        // A job is applying or discarding the other parts.
+        let is_idle = commit_of(&commits, record).is_none_or(|it| it.decision == Decision::InDoubt);
+        is_common && is_idle && !waiting.contains(&record.id)
     });
-    let ended: Vec<PreparedRecord> = ended.cloned().collect();
+    let mut ended: Vec<PreparedRecord> = ended.cloned().collect();
+    // A branch ends before its parts, so that a crash cannot leave it in doubt with only some of them.
+    ended.sort_by_key(|record| CommitPart::of(&record.xid).is_some());
     for PreparedRecord {
         id, acknowledged, ..
     } in ended
@@ -197,48 +203,61 @@ fn adopt_acknowledgement(
     }));
 }
 
-/// The branches, without the parts of large commits that did not reach their commit point.
-fn mergeable(state: &State) -> impl Iterator<Item = &PreparedRecord> {
+/// The commit of which a branch is a part.
+fn commit_of<'a>(
+    commits: &'a BTreeMap<u128, StoredParts>,
+    record: &PreparedRecord,
+) -> Option<&'a StoredParts> {
+    commits.get(&CommitPart::of(&record.xid)?.commit)
+}
+
+/// The branches that the target lacks or that were ended heuristically. Parts count only if they were committed here alone,
+/// and then all do: the target may have discarded the common ones.
+fn diverged(state: &State, highest_id: u64) -> impl Iterator<Item = &PreparedRecord> {
     let commits = state.prepared.commit_parts();
+    let is_new = move |id: &PreparedId| id.0 > highest_id;
     let branches = state.prepared.iter().map(|(record, _)| record);
-    branches.filter(move |record| {
-        CommitPart::of(&record.xid).is_none_or(|part| commits[&part.commit].is_committed)
+    branches.filter(move |record| match commit_of(&commits, record) {
+        Some(it) => it.decision == Decision::Committed && it.branches.last().is_some_and(is_new),
+        None => is_new(&record.id) || record.heuristic.is_some(),
     })
 }
 
-/// The ids of the branches that the target lacks or that were ended heuristically. They are sent in id order among the
-/// messages.
+/// The ids of the branches to merge. They are sent in id order among the messages.
 pub(super) fn diverged_ids(state: &State, highest_id: u64) -> impl Iterator<Item = MessageId> + '_ {
-    let branches = mergeable(state);
-    let new = branches.filter(move |it| it.id.0 > highest_id || it.heuristic.is_some());
-    new.map(|record| MessageId(record.id.0))
+    diverged(state, highest_id).map(|record| MessageId(record.id.0))
 }
 
 /// The messages that new branches have acknowledged; they are sent with their branch.
 pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
-    let branches = mergeable(state);
-    let new = branches.filter(|record| record.id.0 > highest_id);
-    let acknowledged = new.flat_map(|record| record.acknowledged.iter().copied());
+    let contents = diverged(state, highest_id).flat_map(|it| state.prepared.contents(it.id));
+    let acknowledged = contents.flat_map(|(record, _)| record.acknowledged.iter().copied());
     acknowledged.collect()
 }
 
-/// The common branches that are still in doubt here.
+/// The common branches that are still in doubt here. Parts that wait to be discarded have ended.
 pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
+    let commits = state.prepared.commit_parts();
     let branches = state.prepared.iter().map(|(record, _)| record);
-    let waiting = branches.filter(|it| it.id.0 <= highest_id && it.heuristic.is_none());
+    let waiting = branches.filter(|it| {
+        let is_discarded = commit_of(&commits, it).is_some_and(|it| it.decision == Decision::None);
+        it.id.0 <= highest_id && it.heuristic.is_none() && !is_discarded
+    });
     Item::Branches(waiting.map(|record| record.id).collect())
 }
 
 /// The items that describe the branch with this id; `None` if the id is not a branch's.
 pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
     let record = state.prepared_record(id)?;
-    let (_, branch) = state.prepared.named(&record.xid)?;
-    let acknowledged = record.acknowledged.iter().filter_map(|(queue, message)| {
+    let contents = || state.prepared.contents(id);
+    let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
+    let acknowledged = acknowledged.filter_map(|(queue, message)| {
         let mut message = state.message_record(*message)?;
         message.routes.retain(|route| route.queue == *queue);
         Some(Record::Message(message))
     });
-    let sends = branch.sends().cloned().map(Record::PreparedSend);
+    let sends = contents().flat_map(|(_, part)| part.sends());
+    let sends = sends.cloned().map(Record::PreparedSend);
     let pieces = acknowledged.chain(sends).map(Item::OfBranch);
     let mut items: Vec<Item> = pieces.collect();
     items.push(Item::Record(Record::Prepared(record)));

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The prepared branches that hold the parts of a large commit. FORMAT.md, "Large commits".
+//! The prepared branches that hold the parts of a large commit or XA branch. FORMAT.md, "Large commits".
 
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes};
 use hind_model::id::{PreparedId, Xid};
 
-use super::prepared::PreparedBranches;
+use super::prepared::{PreparedBranch, PreparedBranches};
+use crate::storage::record::PreparedRecord;
 
 /// `HIND` in ASCII.
 const FORMAT: i32 = 0x4849_4e44;
@@ -20,8 +21,29 @@ pub(crate) struct CommitPart {
     pub commit: u128,
     /// The parts count from 0.
     pub index: u32,
-    /// Storing the last part commits the transaction.
-    pub is_last: bool,
+    pub kind: PartKind,
+}
+
+/// What storing a part decides. The numbers are those in its XID.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum PartKind {
+    /// Nothing.
+    Inner = 0,
+    /// The transaction is committed.
+    Last = 1,
+    /// The parts belong to the client's XA branch with the next id. A link has no operations, nor has that branch.
+    Link = 2,
+}
+
+/// The state of a transaction whose parts are stored.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) enum Decision {
+    /// It is still being stored, or it is rolled back.
+    #[default]
+    None,
+    /// It is a prepared XA branch.
+    InDoubt,
+    Committed,
 }
 
 /// The stored parts of one commit.
@@ -29,8 +51,7 @@ pub(crate) struct CommitPart {
 pub(crate) struct StoredParts {
     /// The branches, in order.
     pub branches: Vec<PreparedId>,
-    /// Whether the last part is among them.
-    pub is_committed: bool,
+    pub decision: Decision,
 }
 
 impl CommitPart {
@@ -38,7 +59,7 @@ impl CommitPart {
         let mut global = self.commit.to_le_bytes().to_vec();
         global.resize(GLOBAL_LENGTH, 0);
         let mut branch = self.index.to_le_bytes().to_vec();
-        branch.put_u8(u8::from(self.is_last));
+        branch.put_u8(self.kind as u8);
         Xid {
             format: FORMAT,
             global: Bytes::from(global),
@@ -51,11 +72,15 @@ impl CommitPart {
         if xid.format != FORMAT || xid.global.len() != GLOBAL_LENGTH {
             return None;
         }
-        let (index, last) = xid.branch.split_first_chunk()?;
+        let (index, kind) = xid.branch.split_first_chunk()?;
         Some(Self {
             commit: u128::from_le_bytes(*xid.global.first_chunk()?),
             index: u32::from_le_bytes(*index),
-            is_last: last == [1],
+            kind: match kind {
+                [1] => PartKind::Last,
+                [2] => PartKind::Link,
+                _ => PartKind::Inner,
+            },
         })
     }
 }
@@ -69,9 +94,49 @@ impl PreparedBranches {
         for (part, branch) in BTreeMap::from_iter(parts) {
             let stored = commits.entry(part.commit).or_default();
             stored.branches.push(branch);
-            stored.is_committed |= part.is_last;
+            match part.kind {
+                PartKind::Last => stored.decision = Decision::Committed,
+                PartKind::Link if stored.decision == Decision::None && self.is_linked(branch) => {
+                    stored.decision = Decision::InDoubt;
+                }
+                _ => {}
+            }
         }
         commits
+    }
+
+    /// Whether a link's branch is in doubt. Only a salvaged journal can have the one without the other.
+    fn is_linked(&self, link: PreparedId) -> bool {
+        self.link_of(PreparedId(link.0 + 1)).is_some()
+    }
+
+    /// The link of a client's branch, if that is in doubt and stored in parts.
+    pub(crate) fn link_of(&self, branch: PreparedId) -> Option<(PreparedId, CommitPart)> {
+        self.get(branch).filter(|(it, _)| it.heuristic.is_none())?;
+        let (link, _) = self.get(PreparedId(branch.0.checked_sub(1)?))?;
+        let part = CommitPart::of(&link.xid).filter(|part| part.kind == PartKind::Link)?;
+        Some((link.id, part))
+    }
+
+    /// The parts with the operations of a commit, in order.
+    pub(crate) fn inner_parts(
+        &self,
+        commit: u128,
+    ) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
+        self.iter().filter(move |(record, _)| {
+            let part = CommitPart::of(&record.xid);
+            part.is_some_and(|part| part.commit == commit && part.kind == PartKind::Inner)
+        })
+    }
+
+    /// The branches that hold the operations of a client's branch: its parts, if it has any, and itself.
+    pub(crate) fn contents(
+        &self,
+        branch: PreparedId,
+    ) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
+        let link = self.link_of(branch).into_iter();
+        let parts = link.flat_map(|(_, link)| self.inner_parts(link.commit));
+        parts.chain(self.get(branch))
     }
 }
 
@@ -81,11 +146,11 @@ mod tests {
 
     #[test]
     fn the_xid_of_a_part_has_the_documented_bytes_and_is_invalid_for_clients() {
-        let (commit, index, is_last) = (0x0102, 3, true);
+        let (commit, index, kind) = (0x0102, 3, PartKind::Last);
         let part = CommitPart {
             commit,
             index,
-            is_last,
+            kind,
         };
         let xid = part.xid();
         let global = format!("0201{}", "00".repeat(63));

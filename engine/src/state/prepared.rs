@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::command::Send;
-use hind_model::id::{MessageId, PreparedId, Xid};
+use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 use hind_model::message::Message;
 
 use super::State;
@@ -36,6 +36,24 @@ impl PreparedBranch {
     /// The journal records of those messages.
     pub(crate) fn sends(&self) -> impl Iterator<Item = &PreparedSendRecord> {
         self.sends.values()
+    }
+
+    /// The settlements that are not in the journal.
+    pub(crate) fn volatile(&self) -> &[Operation] {
+        &self.volatile
+    }
+
+    /// The queues whose messages it settles, with repetitions.
+    pub(crate) fn settled_queues(&self) -> impl Iterator<Item = QueueId> {
+        let acknowledged = self.record.iter().flat_map(|record| &record.acknowledged);
+        let volatile = self
+            .volatile
+            .iter()
+            .filter_map(|operation| match operation {
+                Operation::Settle { queue, .. } => Some(*queue),
+                Operation::Send(_) => None,
+            });
+        acknowledged.map(|(queue, _)| *queue).chain(volatile)
     }
 
     /// The operations of its commit: the sends, the acknowledgements, then the volatile ones.
@@ -75,7 +93,12 @@ pub struct PreparedBranches {
 impl PreparedBranches {
     /// The branch with that XID.
     pub fn named(&self, xid: &Xid) -> Option<(&PreparedRecord, &PreparedBranch)> {
-        let branch = self.branches.get(self.by_xid.get(xid)?)?;
+        self.get(*self.by_xid.get(xid)?)
+    }
+
+    /// The branch with that id.
+    pub(crate) fn get(&self, id: PreparedId) -> Option<(&PreparedRecord, &PreparedBranch)> {
+        let branch = self.branches.get(&id)?;
         Some((branch.record.as_ref()?, branch))
     }
 

@@ -175,7 +175,7 @@ impl Transactions {
             let requester = Requester::local(from, transaction.session, ticket);
             return self
                 .large_commits
-                .begin(router, requester, transaction, turn);
+                .begin(router, requester, transaction, None, turn);
         }
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
         let targets = match commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn) {

@@ -7,6 +7,7 @@ use hind_model::xa::XaError;
 use super::Transactions;
 use super::branches::is_associated;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
+use super::large_commit::Requester;
 use crate::context::Context;
 use crate::routing::{Router, Target};
 use crate::session::Session;
@@ -107,6 +108,38 @@ impl Transactions {
         );
         Ok(())
     }
+
+    /// Commits or rolls back a prepared branch on an operator's request, and keeps the heuristic outcome until the branch is
+    /// forgotten.
+    ///
+    /// # Errors
+    /// The branch is unknown or already has a heuristic outcome.
+    pub(crate) fn end_branch_heuristically(
+        &mut self,
+        router: &mut Router,
+        operator: Option<ConnectionId>,
+        xid: &Xid,
+        how: Heuristic,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), XaError> {
+        let cx = &mut router.cx;
+        let id = prepared_id(cx, xid)?;
+        let record = cx.state.prepared_record(id).ok_or(XaError::Unknown)?;
+        let last = Record::Prepared(PreparedRecord {
+            heuristic: Some(how),
+            acknowledged: Vec::new(),
+            ..record
+        });
+        let commits = how == Heuristic::Committed;
+        if cx.state.prepared.link_of(id).is_some() {
+            let requester = operator.map(Requester::operator);
+            self.large_commits
+                .decide(cx, requester, id, commits, last, turn);
+        } else {
+            end_prepared(router, None, id, commits, last, turn);
+        }
+        Ok(())
+    }
 }
 
 /// The id of a prepared branch that has no heuristic outcome.
@@ -146,30 +179,6 @@ pub(super) fn forget_branch(
     let id = over.ok_or(XaError::Unknown)?.0.id;
     let sync = cx.settings.sync_transactional;
     cx.commit(Some(from), &[Record::PreparedEnded(id)], sync, turn);
-    Ok(())
-}
-
-/// Commits or rolls back a prepared branch on an operator's request, and keeps the heuristic outcome until the branch is
-/// forgotten.
-///
-/// # Errors
-/// The branch is unknown or already has a heuristic outcome.
-pub(crate) fn end_branch_heuristically(
-    router: &mut Router,
-    xid: &Xid,
-    how: Heuristic,
-    turn: &mut Turn<'_>,
-) -> Result<(), XaError> {
-    let id = prepared_id(&router.cx, xid)?;
-    let record = router.cx.state.prepared_record(id);
-    let record = record.ok_or(XaError::Unknown)?;
-    let record = PreparedRecord {
-        heuristic: Some(how),
-        acknowledged: Vec::new(),
-        ..record
-    };
-    let commits = how == Heuristic::Committed;
-    end_prepared(router, None, id, commits, Record::Prepared(record), turn);
     Ok(())
 }
 

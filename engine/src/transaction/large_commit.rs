@@ -3,23 +3,25 @@
 //!
 //! Each part is first stored as a prepared branch. Storing the last one commits the transaction; then the parts are
 //! applied in order. After a crash or failover, the parts are applied if the last one is among them and discarded if not.
+//! The parts of a [large XA branch](super::large_branch) are stored, applied and discarded in the same way.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, PreparedId, SessionId, Ticket};
+use hind_model::event::{Answer, Event, Prepared, Refusal};
+use hind_model::id::{ConnectionId, PreparedId, QueueId, SessionId, Ticket, Xid};
 use hind_model::xa::XaError;
 
 use super::commit::release_bodies;
 use super::conclude::{end_prepared, targets_of_branch};
 use super::end::{duplicate_refusal, early_refusal, targets_of, undo_operations};
+use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
 use crate::context::Context;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
-use crate::state::commit_part::CommitPart;
+use crate::state::commit_part::{CommitPart, Decision, PartKind};
 use crate::storage::record::Record;
 use crate::storage::{Level, Position};
 use crate::turn::Turn;
@@ -28,9 +30,17 @@ use crate::turn::Turn;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Requester {
     from: ConnectionId,
-    /// The session of a local transaction; `None` for an XA branch.
-    session: Option<SessionId>,
+    role: Role,
     ticket: Option<Ticket>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Role {
+    /// It owns a local transaction of this session.
+    Local(SessionId),
+    TransactionManager,
+    /// It ends an XA branch heuristically. The operations are not applied in its name, and management replies to it.
+    Operator,
 }
 
 /// The large commits in progress.
@@ -39,6 +49,8 @@ pub(crate) struct LargeCommits {
     commits: VecDeque<LargeCommit>,
     /// The backup would take the parts for XA branches in doubt, so every commit is one unit.
     is_disabled: bool,
+    /// XA branches may be stored in parts although that is disabled.
+    must_join: bool,
 }
 
 #[derive(Debug)]
@@ -51,6 +63,16 @@ struct LargeCommit {
     phase: Phase,
     /// The next step waits until the last one is durable, so that other clients' records never queue behind many parts.
     awaited: Position,
+    /// The queues to which discarded parts return messages.
+    suspended: Vec<QueueId>,
+}
+
+/// An XA branch that is being prepared.
+#[derive(Debug)]
+struct Preparing {
+    xid: Xid,
+    /// The size of its messages.
+    bytes: u64,
 }
 
 #[derive(Debug)]
@@ -59,7 +81,11 @@ enum Phase {
     Storing {
         operations: VecDeque<Operation>,
         duplicate_ids: BTreeSet<(Arc<str>, Bytes)>,
+        /// `None` for a commit.
+        preparing: Option<Preparing>,
     },
+    /// The parts stay in the journal until the transaction manager decides.
+    Prepared,
     /// Ends with the last part.
     Applying,
     /// Ends with the last part; the requester gets the refusal.
@@ -69,7 +95,26 @@ enum Phase {
 impl LargeCommits {
     /// Sets the highest format level that the other broker of the pair supports.
     pub(crate) fn set_level(&mut self, level: Level) {
-        self.is_disabled = level == Level::FIRST;
+        let is_disabled = level == Level::FIRST;
+        self.must_join = is_disabled && (self.must_join || !self.is_disabled);
+        self.is_disabled = is_disabled;
+    }
+
+    fn preparing(&self) -> impl Iterator<Item = &Preparing> {
+        self.commits.iter().filter_map(|it| match &it.phase {
+            Phase::Storing { preparing, .. } => preparing.as_ref(),
+            _ => None,
+        })
+    }
+
+    /// Whether the parts of this XA branch are being stored.
+    pub(super) fn is_preparing(&self, xid: &Xid) -> bool {
+        self.preparing().any(|it| it.xid == *xid)
+    }
+
+    /// The size of the messages of the XA branches that are being prepared.
+    pub(super) fn preparing_bytes(&self) -> u64 {
+        self.preparing().map(|it| it.bytes).sum()
     }
 
     /// Whether these operations are too much work for one turn.
@@ -85,12 +130,14 @@ impl LargeCommits {
         })
     }
 
-    /// Starts the commit of a transaction that was taken from its owner. The requester waits until it ends.
+    /// Starts to commit a transaction that was taken from its owner, or to prepare it as the XA branch `prepares`. The
+    /// requester waits until that ends.
     pub(super) fn begin(
         &mut self,
         router: &mut Router,
         requester: Requester,
         transaction: Transaction,
+        prepares: Option<Xid>,
         turn: &mut Turn<'_>,
     ) {
         // A part stores its messages once more.
@@ -110,46 +157,55 @@ impl LargeCommits {
         cx.begin_job(Some(requester.from));
         // The id alone is unique here, but a merge may bring the parts of the other broker.
         let id = u128::from(cx.random.number()) << 64 | u128::from(cx.new_id(turn));
-        self.commits.push_back(LargeCommit {
-            id,
-            requester: Some(requester),
-            parts: VecDeque::new(),
-            phase: Phase::Storing {
-                operations: transaction.operations.into(),
-                duplicate_ids: BTreeSet::new(),
-            },
-            awaited: Position(0),
-        });
+        let bytes = transaction.bytes;
+        let phase = Phase::Storing {
+            operations: transaction.operations.into(),
+            duplicate_ids: BTreeSet::new(),
+            preparing: prepares.map(|xid| Preparing { xid, bytes }),
+        };
+        self.commits
+            .push_back(LargeCommit::new(id, Some(requester), Vec::new(), phase));
+    }
+
+    /// Starts to apply or discard the stored parts of a commit. The requester waits until that ends.
+    pub(super) fn begin_ending(
+        &mut self,
+        cx: &mut Context,
+        id: u128,
+        requester: Option<Requester>,
+        parts: Vec<PreparedId>,
+        applies: bool,
+    ) {
+        cx.begin_job(requester.map(|requester| requester.from));
+        let mut commit = LargeCommit::new(id, requester, parts, Phase::Applying);
+        if !applies {
+            commit.begin_discarding(cx, None);
+        }
+        self.commits.push_back(commit);
     }
 
     /// Takes over the commits whose parts recovery or a merge has found. Without `discards`, it leaves those that lack
     /// their last part, which may still arrive.
-    pub(crate) fn resume(&mut self, cx: &Context, discards: bool) {
+    pub(crate) fn resume(&mut self, cx: &mut Context, discards: bool) {
         for (id, stored) in cx.state.prepared.commit_parts() {
+            let applies = stored.decision == Decision::Committed;
             let is_known = self.commits.iter().any(|commit| commit.id == id);
-            if is_known || !stored.is_committed && !discards {
-                continue;
+            if !is_known && (applies || discards && stored.decision == Decision::None) {
+                self.begin_ending(cx, id, None, stored.branches, applies);
             }
-            self.commits.push_back(LargeCommit {
-                id,
-                requester: None,
-                parts: stored.branches.into(),
-                phase: match stored.is_committed {
-                    true => Phase::Applying,
-                    false => Phase::Discarding(None),
-                },
-                awaited: Position(0),
-            });
         }
     }
 
     /// Whether a commit can take its next step.
     pub(crate) fn is_ready(&self, cx: &Context) -> bool {
-        self.commits.iter().any(|it| cx.gate.is_open(it.awaited))
+        self.must_join || self.commits.iter().any(|it| cx.gate.is_open(it.awaited))
     }
 
     /// Takes one step of one commit.
-    pub(crate) fn step(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(super) fn step(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        if std::mem::take(&mut self.must_join) {
+            join_all(&mut router.cx, turn);
+        }
         let mut commits = self.commits.iter();
         let ready = commits.position(|it| router.cx.gate.is_open(it.awaited));
         let Some(mut commit) = ready.and_then(|at| self.commits.remove(at)) else {
@@ -157,6 +213,7 @@ impl LargeCommits {
         };
         match commit.phase {
             Phase::Storing { .. } => commit.store_part(router, turn),
+            Phase::Prepared => unreachable!("a prepared branch has left the list"),
             Phase::Applying => commit.end_part(router, true, turn),
             Phase::Discarding(_) => commit.end_part(router, false, turn),
         }
@@ -165,17 +222,13 @@ impl LargeCommits {
             .state
             .work
             .spend_each(router.cx.state.work.portion());
-        if !commit.parts.is_empty() {
-            commit.awaited = turn.storage.appended();
-            self.commits.push_back(commit);
-        } else if let Some(requester) = commit.requester {
-            let refusal = match commit.phase {
-                Phase::Discarding(refusal) => refusal,
-                _ => None,
-            };
-            requester.answer(&mut router.cx, refusal, turn);
-            router.cx.end_job(Some(requester.from), turn);
+        let is_prepared = matches!(commit.phase, Phase::Prepared);
+        self.must_join |= is_prepared && self.is_disabled;
+        if is_prepared || commit.parts.is_empty() {
+            return commit.finish(&mut router.cx, turn);
         }
+        commit.awaited = turn.storage.appended();
+        self.commits.push_back(commit);
     }
 }
 
@@ -183,7 +236,7 @@ impl Requester {
     pub fn local(from: ConnectionId, session: SessionId, ticket: Option<Ticket>) -> Self {
         Self {
             from,
-            session: Some(session),
+            role: Role::Local(session),
             ticket,
         }
     }
@@ -191,15 +244,28 @@ impl Requester {
     pub fn of_branch(from: ConnectionId, ticket: Ticket) -> Self {
         Self {
             from,
-            session: None,
+            role: Role::TransactionManager,
             ticket: Some(ticket),
         }
     }
 
+    pub fn operator(from: ConnectionId) -> Self {
+        Self {
+            from,
+            role: Role::Operator,
+            ticket: None,
+        }
+    }
+
+    /// The connection in whose name the operations are applied.
+    pub fn owner(self) -> Option<ConnectionId> {
+        (self.role != Role::Operator).then_some(self.from)
+    }
+
     fn answer(self, cx: &mut Context, refusal: Option<Refusal>, turn: &mut Turn<'_>) {
-        let refusal = refusal.map(|refusal| match self.session {
-            Some(_) => refusal,
-            None => Refusal::Xa(XaError::RolledBack),
+        let refusal = refusal.map(|refusal| match self.role {
+            Role::Local(_) => refusal,
+            _ => Refusal::Xa(XaError::RolledBack),
         });
         cx.answer(self.from, self.ticket, refusal.map_or(Ok(()), Err), turn);
     }
@@ -211,9 +277,9 @@ impl Requester {
         operations: &[Operation],
         turn: &mut Turn<'_>,
     ) -> Option<Refusal> {
-        match self.session {
-            Some(session) => targets_of(router, self.from, session, operations, turn).err(),
-            None => targets_of_branch(router, operations, turn)
+        match self.role {
+            Role::Local(session) => targets_of(router, self.from, session, operations, turn).err(),
+            _ => targets_of_branch(router, operations, turn)
                 .is_none()
                 .then_some(Refusal::Xa(XaError::RolledBack)),
         }
@@ -221,12 +287,24 @@ impl Requester {
 }
 
 impl LargeCommit {
+    fn new(id: u128, requester: Option<Requester>, parts: Vec<PreparedId>, phase: Phase) -> Self {
+        Self {
+            id,
+            requester,
+            parts: parts.into(),
+            phase,
+            awaited: Position(0),
+            suspended: Vec::new(),
+        }
+    }
+
     /// Checks and stores the next part, or starts to roll back.
     fn store_part(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let (
             Phase::Storing {
                 operations,
                 duplicate_ids,
+                preparing,
             },
             Some(requester),
         ) = (&mut self.phase, self.requester)
@@ -240,25 +318,64 @@ impl LargeCommit {
             part.extend(std::mem::take(operations));
             release_bodies(&mut router.cx, &part);
             undo_operations(router, Some(requester.from), part, turn);
-            self.phase = Phase::Discarding(refusal);
-            return;
+            return self.begin_discarding(&mut router.cx, refusal);
         }
         let name = CommitPart {
             commit: self.id,
             index: u32::try_from(self.parts.len()).expect("a part has at least one operation"),
-            is_last: operations.is_empty(),
+            kind: match operations.is_empty() && preparing.is_none() {
+                true => PartKind::Last,
+                false => PartKind::Inner,
+            },
         };
         release_bodies(&mut router.cx, &part);
         let stored = write_prepared(&mut router.cx, requester.from, &name.xid(), part, turn);
         self.parts.push_back(stored);
-        if name.is_last {
-            self.phase = Phase::Applying;
+        if !operations.is_empty() {
+            return;
         }
+        self.phase = match preparing {
+            Some(Preparing { xid, .. }) => {
+                write_link(&mut router.cx, requester.from, name, xid, turn);
+                Phase::Prepared
+            }
+            None => Phase::Applying,
+        };
+    }
+
+    /// Suspends the queues of the stored parts until all are discarded, so that no newer message overtakes theirs.
+    fn begin_discarding(&mut self, cx: &mut Context, refusal: Option<Refusal>) {
+        let parts = self
+            .parts
+            .iter()
+            .filter_map(|id| cx.state.prepared.get(*id));
+        let mut queues = BTreeSet::new();
+        queues.extend(parts.flat_map(|(_, part)| part.settled_queues()));
+        self.suspended = Vec::from_iter(queues);
+        cx.suspend_queues(&self.suspended);
+        self.phase = Phase::Discarding(refusal);
+    }
+
+    /// Resumes the queues, and answers the requester.
+    fn finish(self, cx: &mut Context, turn: &mut Turn<'_>) {
+        cx.resume_queues(self.suspended);
+        let Some(requester) = self.requester else {
+            return;
+        };
+        match (self.phase, requester.ticket) {
+            (Phase::Prepared, Some(ticket)) => {
+                let ready = Box::new(Answer::Xa(Prepared::Ready));
+                cx.send_event(requester.from, Event::Answer(ticket, ready), turn);
+            }
+            (Phase::Discarding(refusal), _) => requester.answer(cx, refusal, turn),
+            _ => requester.answer(cx, None, turn),
+        }
+        cx.end_job(Some(requester.from), turn);
     }
 
     /// Applies or discards the first part.
     fn end_part(&mut self, router: &mut Router, applies: bool, turn: &mut Turn<'_>) {
-        let from = self.requester.map(|requester| requester.from);
+        let from = self.requester.and_then(Requester::owner);
         // A connection that was closed meanwhile has no position for the messages to wait for.
         let from = from.filter(|from| router.cx.clients.contains_key(*from));
         if let Some(id) = self.parts.pop_front() {

@@ -7,6 +7,7 @@ mod commit;
 pub(crate) mod conclude;
 pub(crate) mod end;
 pub(crate) mod keep;
+mod large_branch;
 mod large_commit;
 mod prepare;
 pub(crate) mod withdraw;
@@ -19,6 +20,7 @@ use hind_model::time::Instant;
 
 use branches::Branches;
 use large_commit::LargeCommits;
+use xa::Request;
 
 pub use crate::session::transaction::{Operation, Transaction};
 
@@ -35,6 +37,8 @@ const COPIES_AT_COMMIT: u64 = 2;
 pub(crate) struct Transactions {
     branches: Branches,
     pub large_commits: LargeCommits,
+    /// The XA commands that name a branch while it is being prepared in parts. Their connections wait.
+    postponed: Vec<Request>,
     /// When each local transaction times out.
     deadlines: BTreeSet<(Instant, ConnectionId, TransactionId)>,
 }

@@ -82,10 +82,7 @@ impl Transactions {
         let Some(transaction) = self.take_branch(&mut router.cx, xid, XaError::Protocol) else {
             return prepared_id(&router.cx, xid).map(|_| Prepared::Ready);
         };
-        let memory = router.cx.state.prepared.memory().bytes + transaction.bytes;
-        if memory > router.cx.settings.limits.prepared_bytes
-            || !can_commit(router, &transaction, turn)
-        {
+        if !self.can_hold(&router.cx, &transaction) || !can_commit(router, &transaction, turn) {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Err(XaError::RolledBack);
         }
@@ -94,6 +91,12 @@ impl Transactions {
         }
         write_prepared(&mut router.cx, from, xid, transaction.operations, turn);
         Ok(Prepared::Ready)
+    }
+
+    /// Whether the messages of one more prepared branch stay within the limit.
+    pub(super) fn can_hold(&self, cx: &Context, transaction: &Transaction) -> bool {
+        let held = cx.state.prepared.memory().bytes + self.large_commits.preparing_bytes();
+        held + transaction.bytes <= cx.settings.limits.prepared_bytes
     }
 }
 

@@ -6,14 +6,24 @@ use hind_model::event::{Answer, Event, Refusal};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
 
 use super::Transactions;
-use super::conclude::forget_branch;
+use super::conclude::{forget_branch, prepared_id};
 use super::large_commit::Requester;
+use crate::context::Context;
 use crate::routing::Router;
-use crate::session::transaction::Transaction;
+use crate::storage::record::Record;
 use crate::turn::Turn;
 
 #[doc(hidden)]
 pub use crate::compat::xa::*;
+
+/// An XA command, and where its reply goes.
+#[derive(Debug)]
+pub(super) struct Request {
+    from: ConnectionId,
+    session: SessionId,
+    command: XaCommand,
+    ticket: Ticket,
+}
 
 impl Transactions {
     /// Handles an XA command and replies to it.
@@ -26,18 +36,22 @@ impl Transactions {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        if let XaCommand::Commit {
-            xid,
-            one_phase: true,
-        } = &command
-            && let Some(transaction) = self.take_large_branch(router, from, session, xid)
-        {
-            let requester = Requester::of_branch(from, ticket);
-            return self
-                .large_commits
-                .begin(router, requester, transaction, turn);
+        let request = Request {
+            from,
+            session,
+            command,
+            ticket,
+        };
+        if branch_of(&request.command).is_some_and(|xid| self.large_commits.is_preparing(xid)) {
+            router.cx.begin_job(Some(from));
+            return self.postponed.push(request);
         }
-        let result = self.try_xa(router, from, session, command, turn);
+        if self.begin_storing(router, &request, turn)
+            || self.begin_ending(&mut router.cx, &request, turn)
+        {
+            return;
+        }
+        let result = self.try_xa(router, from, session, request.command, turn);
         match result {
             Ok(Some(answer)) => {
                 let event = Event::Answer(ticket, Box::new(answer));
@@ -48,20 +62,72 @@ impl Transactions {
         }
     }
 
-    /// Removes a branch that may be committed in one phase and is too large for one turn.
-    fn take_large_branch(
+    /// Takes one step of a large commit, and handles the commands that have waited for it.
+    pub(crate) fn continue_large_commit(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        self.large_commits.step(router, turn);
+        for it in std::mem::take(&mut self.postponed) {
+            if router.cx.clients.contains_key(it.from) {
+                self.xa(router, it.from, it.session, it.command, it.ticket, turn);
+            }
+            router.cx.end_job(Some(it.from), turn);
+        }
+    }
+
+    /// Starts a job if the request prepares a branch that is too large for one turn, or commits one in one phase.
+    fn begin_storing(
         &mut self,
         router: &mut Router,
-        from: ConnectionId,
-        session: SessionId,
-        xid: &hind_model::id::Xid,
-    ) -> Option<Transaction> {
-        self.check_idle(&router.cx, from, session, xid).ok()?;
-        let operations = &self.branches.transaction(xid)?.operations;
-        if !self.large_commits.is_large(&mut router.cx, operations) {
-            return None;
+        request: &Request,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let (xid, prepares) = match &request.command {
+            XaCommand::Prepare(xid) => (xid, true),
+            XaCommand::Commit {
+                xid,
+                one_phase: true,
+            } => (xid, false),
+            _ => return false,
+        };
+        let cx = &mut router.cx;
+        let is_idle = self
+            .check_idle(cx, request.from, request.session, xid)
+            .is_ok();
+        let is_large = is_idle
+            && self.branches.transaction(xid).is_some_and(|it| {
+                (!prepares || self.can_hold(cx, it))
+                    && self.large_commits.is_large(cx, &it.operations)
+            });
+        if is_large
+            && let Some(transaction) = self.take_branch(cx, xid, hind_model::xa::XaError::Protocol)
+        {
+            let requester = Requester::of_branch(request.from, request.ticket);
+            let prepares = prepares.then(|| xid.clone());
+            self.large_commits
+                .begin(router, requester, transaction, prepares, turn);
         }
-        self.take_branch(&mut router.cx, xid, hind_model::xa::XaError::Protocol)
+        is_large
+    }
+
+    /// Starts a job if the request commits or rolls back a prepared branch that is stored in parts.
+    fn begin_ending(&mut self, cx: &mut Context, request: &Request, turn: &mut Turn<'_>) -> bool {
+        let (xid, commits) = match &request.command {
+            XaCommand::Commit {
+                xid,
+                one_phase: false,
+            } => (xid, true),
+            XaCommand::Rollback(xid) => (xid, false),
+            _ => return false,
+        };
+        let idle = self.check_idle(cx, request.from, request.session, xid);
+        let id = idle.and_then(|()| prepared_id(cx, xid)).ok();
+        let Some(id) = id.filter(|id| cx.state.prepared.link_of(*id).is_some()) else {
+            return false;
+        };
+        let requester = Requester::of_branch(request.from, request.ticket);
+        let last = Record::PreparedEnded(id);
+        self.large_commits
+            .decide(cx, Some(requester), id, commits, last, turn);
+        true
     }
 
     fn try_xa(
@@ -114,5 +180,20 @@ impl Transactions {
             }
         }
         Ok(None)
+    }
+}
+
+/// The branch that a command names.
+fn branch_of(command: &XaCommand) -> Option<&hind_model::id::Xid> {
+    match command {
+        XaCommand::Start(xid, _)
+        | XaCommand::Join(xid, _)
+        | XaCommand::Resume(xid, _)
+        | XaCommand::End { xid, .. }
+        | XaCommand::Prepare(xid)
+        | XaCommand::Commit { xid, .. }
+        | XaCommand::Rollback(xid)
+        | XaCommand::Forget(xid) => Some(xid),
+        XaCommand::Suspend(_) | XaCommand::Recover | XaCommand::SetTimeout(_) => None,
     }
 }

@@ -13,7 +13,6 @@ use crate::management::message::to_map;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
 use crate::storage::record::Heuristic;
-use crate::transaction::conclude::end_branch_heuristically;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listPreparedTransactions", &[], |call, (), _| {
@@ -92,14 +91,18 @@ impl Call<'_, '_> {
     }
 
     fn details(&self) -> Vec<Json> {
-        let branches = self.router.cx.state.prepared.of_clients();
+        let prepared = &self.router.cx.state.prepared;
+        let branches = prepared.of_clients();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
-        let details = waiting.map(|(record, branch)| {
-            let taken = record.acknowledged.iter().filter_map(|(queue, id)| {
+        let details = waiting.map(|(record, _)| {
+            let contents = || prepared.contents(record.id);
+            let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
+            let taken = acknowledged.filter_map(|(queue, id)| {
                 let entry = self.router.cx.state.queues.get(*queue)?.entry(*id)?;
                 Some(detail("(-) receive", &entry.message))
             });
-            let messages = taken.chain(branch.messages().map(|it| detail("(+) send", it)));
+            let sent = contents().flat_map(|(_, part)| part.messages());
+            let messages = taken.chain(sent.map(|it| detail("(+) send", it)));
             let text = |bytes: &[u8]| Json::from(&*String::from_utf8_lossy(bytes));
             Json::object([
                 ("creation_time", date(record.at).into()),
@@ -119,7 +122,15 @@ impl Call<'_, '_> {
         let found = waiting
             .into_iter()
             .find(|xid| Some(name(xid).as_str()) == asked);
-        let ended = found.map(|xid| end_branch_heuristically(self.router, &xid, how, self.turn));
+        let ended = found.map(|xid| {
+            self.transactions.end_branch_heuristically(
+                self.router,
+                Some(self.from),
+                &xid,
+                how,
+                self.turn,
+            )
+        });
         Ok(ended.is_some_and(|ended| ended.is_ok()).into())
     }
 }

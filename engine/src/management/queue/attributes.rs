@@ -101,7 +101,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("isPersistedPause", |of| of.at.record.paused.into()),
     get("getPersistentSize", |of| of.at.held.whole_size().into()),
     get("getPreparedTransactionMessageCount", |of| {
-        let branches = of.cx.state.prepared.of_clients();
+        let prepared = &of.cx.state.prepared;
+        let branches = prepared
+            .of_clients()
+            .flat_map(|(it, _)| prepared.contents(it.id));
         let taken = branches.flat_map(|(record, _)| &record.acknowledged);
         taken
             .filter(|(queue, _)| *queue == of.at.id())

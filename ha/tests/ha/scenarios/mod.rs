@@ -19,6 +19,7 @@ mod exclusive;
 mod expiry;
 mod groups;
 mod keep_on_rollback;
+mod large_branches;
 mod large_downloads;
 mod large_files;
 mod large_limits;

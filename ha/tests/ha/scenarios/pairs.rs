@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use hind_engine::storage::JournalSettings;
 use hind_engine::storage::request::{Completion, Request};
+use hind_engine::storage::{JournalSettings, Level};
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::identity::VoterSet;
 use hind_ha::input::{Input, Operation};
@@ -23,6 +23,8 @@ use crate::scenarios::broker::*;
 pub(crate) struct Pair {
     pub(crate) brokers: [Broker; 2],
     pub(crate) link: LinkId,
+    /// The highest level that the brokers announce to each other.
+    pub(crate) level: Level,
     is_linked: bool,
     up: [bool; 2],
 }
@@ -61,6 +63,7 @@ impl Pair {
         let mut pair = Self {
             brokers: [true, false].map(|primary| Broker::come_up(settings(primary))),
             link: LinkId(0),
+            level: Level::HIGHEST,
             is_linked: false,
             up: [true; 2],
         };
@@ -97,7 +100,10 @@ impl Pair {
         match request {
             PeerRequest::Say(link, message) if self.is_linked && link == self.link => {
                 // A bad link would show in `Records` that do not verify.
-                let event = PeerEvent::Said(message);
+                let event = PeerEvent::Said(match message {
+                    Message::Level(level) => Message::Level(level.min(self.level)),
+                    other => other,
+                });
                 self.brokers[1 - from].input(Input::Peer(link, event));
             }
             PeerRequest::Say(..) => {}

@@ -17,12 +17,12 @@ use crate::scenarios::xa;
 
 const BUDGET: u64 = 32;
 /// Many times what one turn may handle.
-const MANY: u64 = 300;
-const OPEN: Option<TransactionId> = Some(TransactionId(5));
-const ANSWER: Ticket = Ticket(999_999);
+pub(crate) const MANY: u64 = 300;
+pub(crate) const OPEN: Option<TransactionId> = Some(TransactionId(5));
+pub(crate) const ANSWER: Ticket = Ticket(999_999);
 
 impl Broker {
-    fn limit_work(&mut self) {
+    pub(crate) fn limit_work(&mut self) {
         let placeholder = Node::new(Settings::default(), Seed(0));
         self.node = std::mem::replace(&mut self.node, placeholder).with_work_budget(BUDGET);
         self.events.clear();
@@ -44,7 +44,7 @@ impl Broker {
     }
 
     /// Runs turns until no work is left, and returns their number.
-    fn finish_work(&mut self) -> usize {
+    pub(crate) fn finish_work(&mut self) -> usize {
         let mut turns = 0;
         while self.is_busy() {
             self.bounded(Input::Time);
@@ -55,17 +55,17 @@ impl Broker {
     }
 
     /// Submits a command, and keeps the disk from driving further turns.
-    fn submit(&mut self, client: u64, command: Command) {
+    pub(crate) fn submit(&mut self, client: u64, command: Command) {
         self.hold_disk = true;
         self.bounded(Input::Client(ConnectionId(client), vec![command]));
     }
 
-    fn release_disk(&mut self) {
+    pub(crate) fn release_disk(&mut self) {
         self.hold_disk = false;
         self.complete_disk();
     }
 
-    fn bodies(&self, queue: &str) -> Vec<u64> {
+    pub(crate) fn bodies(&self, queue: &str) -> Vec<u64> {
         let queue = self.node.engine().state().queues.named(queue);
         let entries = queue.into_iter().flat_map(|queue| queue.entries());
         let bodies = entries.map(|(_, entry)| entry.message.body.inline().expect("short"));
@@ -74,11 +74,11 @@ impl Broker {
     }
 }
 
-fn numbered(queue: &str, n: u64) -> Message {
+pub(crate) fn numbered(queue: &str, n: u64) -> Message {
     message(queue, &n.to_string())
 }
 
-fn all() -> Vec<u64> {
+pub(crate) fn all() -> Vec<u64> {
     (0..MANY).collect()
 }
 
@@ -96,7 +96,7 @@ fn delivering() -> Broker {
     broker
 }
 
-fn settle_all(outcome: Outcome, transaction: Option<TransactionId>) -> Command {
+pub(crate) fn settle_all(outcome: Outcome, transaction: Option<TransactionId>) -> Command {
     let settle = Settle {
         deliveries: Deliveries::UpTo(DeliveryId(MANY)),
         outcome,
@@ -117,7 +117,7 @@ fn moving() -> Broker {
     broker
 }
 
-fn commit() -> Command {
+pub(crate) fn commit() -> Command {
     Command::Transaction(TransactionId(5), TransactionCommand::Commit(Some(ANSWER)))
 }
 

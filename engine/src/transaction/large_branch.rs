@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Prepared XA branches that are too large for one turn. FORMAT.md, "Large XA branches".
+//!
+//! Their operations are stored as the parts of a [large commit](super::large_commit) that lacks its last part. One small
+//! unit then prepares the branch, and another decides it, so a crash never leaves it partly prepared or partly decided.
+
+use std::sync::Arc;
+
+use hind_model::id::{ConnectionId, MessageId, PreparedId, Xid};
+
+use super::large_commit::{LargeCommits, Requester};
+use crate::context::Context;
+use crate::state::commit_part::{CommitPart, PartKind};
+use crate::storage::record::{PreparedRecord, Record};
+use crate::turn::{Turn, Unit};
+
+impl LargeCommits {
+    /// Decides a branch that is stored in parts, atomically with the record `last`, and starts to apply or discard the parts.
+    pub(super) fn decide(
+        &mut self,
+        cx: &mut Context,
+        requester: Option<Requester>,
+        branch: PreparedId,
+        commits: bool,
+        last: Record,
+        turn: &mut Turn<'_>,
+    ) {
+        let link = cx.state.prepared.link_of(branch);
+        let (link, name) = link.expect("the branch is stored in parts");
+        let parts = cx.state.prepared.inner_parts(name.commit);
+        let mut parts: Vec<PreparedId> = parts.map(|(record, _)| record.id).collect();
+        let mut unit = Unit::from_iter([last, Record::PreparedEnded(link)]);
+        if commits {
+            let (id, kind) = (PreparedId(cx.new_id(turn)), PartKind::Last);
+            unit.push(empty_branch(id, CommitPart { kind, ..name }.xid(), turn));
+            parts.push(id);
+        }
+        let sync = cx.settings.sync_transactional;
+        cx.commit(requester.and_then(Requester::owner), &unit, sync, turn);
+        self.begin_ending(cx, name.commit, requester, parts, commits);
+    }
+}
+
+/// Prepares the branch `xid`, whose parts up to `stored` hold all its operations.
+pub(super) fn write_link(
+    cx: &mut Context,
+    from: ConnectionId,
+    stored: CommitPart,
+    xid: &Xid,
+    turn: &mut Turn<'_>,
+) {
+    let name = CommitPart {
+        index: stored.index + 1,
+        kind: PartKind::Link,
+        ..stored
+    };
+    let (link, branch) = (PreparedId(cx.new_id(turn)), PreparedId(cx.new_id(turn)));
+    assert_eq!(link.0 + 1, branch.0, "a link precedes its branch");
+    let unit = [
+        empty_branch(link, name.xid(), turn),
+        empty_branch(branch, xid.clone(), turn),
+    ];
+    let sync = cx.settings.sync_transactional;
+    cx.commit(Some(from), &unit, sync, turn);
+}
+
+fn empty_branch(id: PreparedId, xid: Xid, turn: &Turn<'_>) -> Record {
+    Record::Prepared(PreparedRecord {
+        id,
+        xid,
+        at: turn.now.wall,
+        heuristic: None,
+        acknowledged: Vec::new(),
+    })
+}
+
+/// Rewrites each branch that is stored in parts as an ordinary one. A backup of level 1 would commit it without its parts.
+pub(super) fn join_all(cx: &mut Context, turn: &mut Turn<'_>) {
+    let prepared = &cx.state.prepared;
+    let branches = prepared.of_clients();
+    let linked = branches.filter_map(|(it, _)| Some((it.clone(), prepared.link_of(it.id)?.0)));
+    for (record, link) in Vec::from_iter(linked) {
+        join(cx, record, link, turn);
+    }
+}
+
+fn join(cx: &mut Context, mut record: PreparedRecord, link: PreparedId, turn: &mut Turn<'_>) {
+    let mut unit = Unit::from_iter([Record::PreparedEnded(link)]);
+    let (mut sends, mut volatile) = (Vec::new(), Vec::new());
+    for (part, content) in cx.state.prepared.contents(record.id) {
+        unit.push(Record::PreparedEnded(part.id));
+        record.acknowledged.extend(&part.acknowledged);
+        sends.extend(content.sends().cloned());
+        volatile.extend_from_slice(content.volatile());
+    }
+    let id = PreparedId(cx.new_id(turn));
+    for mut send in sends {
+        send.branch = id;
+        Arc::make_mut(&mut send.message.message).id = MessageId(cx.new_id(turn));
+        unit.push(Record::PreparedSend(send));
+    }
+    unit.push(Record::Prepared(PreparedRecord { id, ..record }));
+    cx.commit(None, &unit, true, turn);
+    cx.state.prepared.add_volatile(id, volatile);
+}
