@@ -17,6 +17,7 @@ mod disk_reserve;
 mod diverts;
 mod exclusive;
 mod expiry;
+mod golden_parts;
 mod groups;
 mod keep_on_rollback;
 mod large_branches;
