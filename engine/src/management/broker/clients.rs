@@ -12,7 +12,7 @@ use crate::management::Close;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::clients::{
-    ALL, Connections, connection_rows, consumer_rows, session_rows,
+    ALL, Connections, ConsumerRow, connection_rows, consumer_rows, session_rows,
 };
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
@@ -54,9 +54,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(sessions.map(|it| it.name()).collect::<Vec<_>>().into())
     }),
     operation("listConnectionsAsJSON", &[], |call, (), _| {
-        Ok(text_of(
-            connection_rows(&call.router.cx, ALL).map(|it| connection(&it)),
-        ))
+        call.list_all(connection)
     }),
     operation("listSessionsAsJSON", &[Text], |call, (), with| {
         Ok(text_of(
@@ -64,18 +62,14 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         ))
     }),
     operation("listAllSessionsAsJSON", &[], |call, (), _| {
-        Ok(text_of(
-            session_rows(&call.router.cx, ALL).map(|it| session(&it)),
-        ))
+        call.list_all(session)
     }),
     operation("listConsumersAsJSON", &[Text], |call, (), with| {
         let consumers = consumer_rows(&call.router.cx, named(with.text(0)));
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
     operation("listAllConsumersAsJSON", &[], |call, (), _| {
-        Ok(text_of(
-            consumer_rows(&call.router.cx, ALL).map(|it| it.to_json()),
-        ))
+        call.list_all(ConsumerRow::to_json)
     }),
     operation("closeConnectionWithID", &[Text], |call, (), with| {
         let id = with.text(0).unwrap_or_default();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Builds one page of a list, a portion of the rows per turn. Rows that change meanwhile show their latest values.
+//! Builds a list or one page of it, a portion of the rows per turn. Rows that change meanwhile show their latest values.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,6 +18,8 @@ use crate::queue::Queue;
 
 /// The units of work for filtering and sorting one row.
 const SELECTING: u64 = 4;
+/// The units of work for formatting one row of [`AllRows`].
+const SHOWING: u64 = 16;
 
 /// A kind of row that can be listed across turns.
 pub(in crate::management) trait Row: fmt::Debug + 'static {
@@ -131,6 +133,45 @@ impl<T: Row> ListJob for Listing<T> {
                 let comma = if self.text.is_empty() { "" } else { "," };
                 let row = self.list.row(look.on(row));
                 write!(self.text, "{comma}{row}").expect("a string accepts any text");
+            }
+        }
+        (units, None)
+    }
+}
+
+/// All rows as the text of a JSON array, in the order in which they are visited.
+#[derive(Debug)]
+pub(super) struct AllRows<T: Row> {
+    show: fn(&T) -> Json,
+    cursor: T::Cursor,
+    /// The array so far, without its closing bracket.
+    text: String,
+}
+
+impl<T: Row> AllRows<T> {
+    pub fn new(show: fn(&T) -> Json) -> Self {
+        Self {
+            show,
+            cursor: T::Cursor::default(),
+            text: "[".to_owned(),
+        }
+    }
+}
+
+impl<T: Row> ListJob for AllRows<T> {
+    fn step(&mut self, look: Look<'_, ()>) -> (u64, Option<Json>) {
+        let (budget, mut units) = (look.cx.state.work.budget(), 0);
+        while units < budget {
+            units += 1;
+            let has_more = T::visit_next(look.cx, &mut self.cursor, &mut |row| {
+                units += SHOWING;
+                let comma = if self.text == "[" { "" } else { "," };
+                write!(self.text, "{comma}{}", (self.show)(row))
+                    .expect("a string accepts any text");
+            });
+            if !has_more {
+                self.text.push(']');
+                return (units, Some(std::mem::take(&mut self.text).into()));
             }
         }
         (units, None)

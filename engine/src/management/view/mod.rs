@@ -17,7 +17,7 @@ use crate::failure::Failure;
 pub(super) use addresses::ADDRESSES;
 pub(super) use clients::{CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow};
 pub(super) use job::ListJob;
-use job::{Listing, Row};
+use job::{AllRows, Listing, Row};
 pub(super) use queues::QUEUES;
 
 /// The maximum number of rows in one reply.
@@ -93,7 +93,16 @@ impl Call<'_, '_> {
                 place(size),
             ),
         };
-        let mut listing = Listing::new(list, query, skipped, size.min(ROWS_MAX));
+        self.start_list(Listing::new(list, query, skipped, size.min(ROWS_MAX)))
+    }
+
+    /// All rows of a kind, as the text of a JSON array.
+    pub(super) fn list_all<T: Row>(&mut self, show: fn(&T) -> Json) -> Outcome {
+        self.start_list(AllRows::new(show))
+    }
+
+    /// Takes the first step of a list, and leaves the rest for later turns.
+    fn start_list(&mut self, mut listing: impl ListJob + 'static) -> Outcome {
         let (units, result) = listing.step(self.look(&()));
         self.router.cx.spend(units);
         if result.is_none() {

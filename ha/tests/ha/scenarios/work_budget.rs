@@ -338,6 +338,32 @@ fn a_list_over_several_turns_equals_one_made_at_once() {
 }
 
 #[test]
+fn a_list_of_all_connections_sessions_or_consumers_takes_several_turns() {
+    for operation in [
+        "listConnectionsAsJSON",
+        "listAllSessionsAsJSON",
+        "listAllConsumersAsJSON",
+    ] {
+        let mut broker = Broker::managed(Settings::default());
+        for client in 2..50 {
+            broker.connect(client, "a");
+            broker.consume(client, 1, "q", Some(Anycast));
+        }
+        // The first reply changes the counters of its consumer, which is the first row.
+        let later_rows = |text: &str| text.split_once("},{").map(|(_, rest)| rest.to_owned());
+        let list = Ask::Operation(operation, "");
+        let at_once = broker.manage("broker", &list);
+        assert_eq!(at_once.matches("creationTime").count(), 49, "{at_once}");
+        broker.limit_work();
+        broker.send(1, request("broker", &list), None);
+        assert!(broker.finish_work() > 10);
+        let reply = broker.reply().expect("an answer");
+        let text = String::from_utf8_lossy(reply.body.inline().expect("short"));
+        assert_eq!(later_rows(&text), Some(later_rows(&at_once).expect("rows")));
+    }
+}
+
+#[test]
 fn a_reload_is_logged_once_it_has_reached_every_address() {
     let mut broker = with_queues();
     let overrides = AddressSettingsOverrides {
