@@ -109,6 +109,22 @@ impl Engine {
         self.router.cx.state.apply(record, live);
     }
 
+    /// Applies a record from the active broker. It may leave work for [`Engine::continue_following`].
+    pub fn follow(&mut self, record: &Record, live: &mut Liveness) {
+        self.router.cx.state.is_replica = true;
+        self.replay(record, live);
+    }
+
+    /// Whether [`Engine::follow`] has left work.
+    pub fn has_following_work(&self) -> bool {
+        self.router.cx.state.has_deleted_backlog()
+    }
+
+    /// Does one turn's share of the work that [`Engine::follow`] has left: frees messages of deleted queues.
+    pub fn continue_following(&mut self, live: &mut Liveness) {
+        self.router.cx.state.clear_deleted_backlog(live);
+    }
+
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
         self.router.cx.state.restore_bindings(removed, |_| None);

@@ -88,6 +88,8 @@ pub struct State {
     pub(crate) from_pages: Ledger,
     /// Whether memory is accounted. It is not during replay.
     pub(crate) counting: bool,
+    /// The records come from the active broker, and this one has turns in which to clear deleted queues.
+    pub(crate) is_replica: bool,
     /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
     /// those that depend on it.
     unnamed: BTreeSet<QueueId>,
@@ -121,6 +123,7 @@ impl State {
             memory: Ledger::default(),
             from_pages: Ledger::default(),
             counting: false,
+            is_replica: false,
             unnamed: BTreeSet::new(),
             deleted_queues: BTreeMap::new(),
             unbound: BTreeMap::new(),

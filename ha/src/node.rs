@@ -273,7 +273,16 @@ impl Node {
             .replication
             .as_ref()
             .and_then(|replication| replication.repairs.retry_at);
-        let all = [engine, pair, repair, self.checkpoint.due, self.scrub.due];
+        let is_replica = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
+        let following = (is_replica && self.engine.has_following_work()).then_some(now.monotonic);
+        let all = [
+            engine,
+            following,
+            pair,
+            repair,
+            self.checkpoint.due,
+            self.scrub.due,
+        ];
         all.into_iter().flatten().min()
     }
 

@@ -16,8 +16,9 @@ impl State {
         let id = queue.id();
         queue.clear_consumers();
         self.deleted_queues.insert(id, queue);
-        // Recovery and a backup run no job that would remove the rest, and its records would keep their segments.
-        match self.counting {
+        // Recovery runs no job that would remove the rest. A backup must not hold on to large bodies, because it would ask
+        // the active broker for files that are deleted there.
+        match self.counting || self.is_replica && self.large.is_unused() {
             true => self.clear(id, self.portion(), live),
             false => self.clear(id, usize::MAX, live),
         }

@@ -207,7 +207,7 @@ impl Node {
             );
             let (engine, before) = (&mut self.engine, self.storage.appended());
             self.storage
-                .take(stretch, &mut |live, _, record| engine.replay(&record, live));
+                .take(stretch, &mut |live, _, record| engine.follow(&record, live));
             let end = self.storage.appended();
             assert!(
                 end >= before,
@@ -265,6 +265,7 @@ impl Node {
     pub(crate) fn finish_replica(&mut self, now: Now, effects: &mut Effects) {
         self.restart_unanswered_merge(now, effects);
         self.take_stream(now, effects);
+        self.engine.continue_following(self.storage.live());
         let batch = self.storage.take_batch();
         effects.disk.extend(batch.map(Request::Batch));
         self.delete_unneeded_files(effects);

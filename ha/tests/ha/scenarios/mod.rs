@@ -5,6 +5,7 @@ mod access;
 mod addresses;
 mod advisories;
 mod audit;
+mod backup_deletion;
 mod basics;
 mod broker;
 mod browsing;
