@@ -8,20 +8,28 @@ use rustc_hash::FxHashMap;
 
 /// Unsettled deliveries of one consumer, in the order they were sent.
 ///
-/// *Invariants*: delivery ids rise along `slots`; `by_message` holds exactly the open slots; at most half of a long list
-/// is settled slots.
+/// Message ids mostly rise too, so most slots are found by binary search. Only the others are in a hash table, where a
+/// cumulative acknowledgement costs a cache miss for each.
+///
+/// *Invariants*: delivery ids rise along `slots`, and `highest` never falls; `out_of_order` holds the open slots that are
+/// marked so; `open` counts the open slots; at most half of a long list is settled slots.
 #[derive(Debug, Default)]
 pub(crate) struct Unsettled {
     slots: VecDeque<Slot>,
-    by_message: FxHashMap<MessageId, DeliveryId>,
+    out_of_order: FxHashMap<MessageId, DeliveryId>,
+    open: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Slot {
     delivery: DeliveryId,
     message: MessageId,
+    /// The highest message id up to this slot.
+    highest: MessageId,
     bytes: u64,
     open: bool,
+    /// An earlier slot had this message id or a higher one.
+    is_out_of_order: bool,
 }
 
 /// The totals of one settlement.
@@ -39,21 +47,31 @@ impl Unsettled {
 
     /// Records a delivery that was sent.
     pub fn sent(&mut self, delivery: DeliveryId, message: MessageId, bytes: u64) {
-        self.by_message.insert(message, delivery);
+        let before = self.slots.back().map(|slot| slot.highest);
+        let higher = before.filter(|highest| *highest >= message);
+        if higher.is_some() {
+            self.out_of_order.insert(message, delivery);
+        }
+        self.open += 1;
         self.slots.push_back(Slot {
             delivery,
             message,
+            highest: higher.unwrap_or(message),
             bytes,
             open: true,
+            is_out_of_order: higher.is_some(),
         });
     }
 
     /// The delivery of a message, if it is unsettled.
     pub fn delivery(&self, message: MessageId) -> Option<DeliveryId> {
-        match self.slots.front() {
-            Some(slot) if slot.open && slot.message == message => Some(slot.delivery),
-            _ => self.by_message.get(&message).copied(),
-        }
+        let at = |index: usize| {
+            let slot = self.slots.get(index)?;
+            (slot.open && slot.message == message).then_some(slot.delivery)
+        };
+        at(0)
+            .or_else(|| self.out_of_order.get(&message).copied())
+            .or_else(|| at(self.slots.partition_point(|slot| slot.highest < message)))
     }
 
     /// The oldest delivery that the client has not acknowledged.
@@ -69,12 +87,13 @@ impl Unsettled {
         if let Some(slot) = self.slots.get_mut(at)
             && slot.delivery == delivery
         {
-            close(slot, &mut self.by_message, &mut settled);
+            close(slot, &mut self.out_of_order, &mut settled);
         }
+        self.open -= settled.messages;
         while self.slots.front().is_some_and(|slot| !slot.open) {
             self.slots.pop_front();
         }
-        if self.slots.len() > Self::LONG && self.slots.len() > 2 * self.by_message.len() {
+        if self.slots.len() > Self::LONG && self.slots.len() as u64 > 2 * self.open {
             self.slots.retain(|slot| slot.open);
         }
         settled
@@ -86,21 +105,24 @@ impl Unsettled {
         while let Some(slot) = self.slots.front_mut()
             && slot.delivery <= delivery
         {
-            close(slot, &mut self.by_message, &mut settled);
+            close(slot, &mut self.out_of_order, &mut settled);
             self.slots.pop_front();
         }
+        self.open -= settled.messages;
         settled
     }
 }
 
 fn close(
     slot: &mut Slot,
-    by_message: &mut FxHashMap<MessageId, DeliveryId>,
+    out_of_order: &mut FxHashMap<MessageId, DeliveryId>,
     settled: &mut Settled,
 ) {
     if slot.open {
         slot.open = false;
-        by_message.remove(&slot.message);
+        if slot.is_out_of_order {
+            out_of_order.remove(&slot.message);
+        }
         settled.messages += 1;
         settled.bytes += slot.bytes;
     }
@@ -108,6 +130,8 @@ fn close(
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     fn with(count: u64) -> Unsettled {
@@ -138,6 +162,40 @@ mod tests {
                 bytes: 20
             }
         );
+    }
+
+    #[test]
+    fn messages_with_rising_ids_need_no_hash_table() {
+        let unsettled = with(1_000);
+        assert_eq!(unsettled.delivery(MessageId(600)), Some(DeliveryId(500)));
+        assert_eq!(unsettled.out_of_order.capacity(), 0);
+    }
+
+    #[test]
+    fn messages_in_any_order_are_found_until_they_are_settled() {
+        let mut random = hind_model::random::Random::new(1);
+        let (mut unsettled, mut model) = (Unsettled::default(), BTreeMap::new());
+        for n in 1..20_000 {
+            let message = MessageId(n / 4 + random.number() % 200);
+            assert_eq!(unsettled.delivery(message), model.get(&message).copied());
+            let before = model.len();
+            let settled = match model.get(&message).copied() {
+                None => {
+                    unsettled.sent(DeliveryId(n), message, 1);
+                    model.insert(message, DeliveryId(n));
+                    continue;
+                }
+                Some(last) if n % 100 == 0 => {
+                    model.retain(|_, delivery| *delivery > last);
+                    unsettled.settle_up_to(last)
+                }
+                Some(delivery) => {
+                    model.remove(&message);
+                    unsettled.settle(delivery)
+                }
+            };
+            assert_eq!(settled.messages, (before - model.len()) as u64);
+        }
     }
 
     #[test]
