@@ -14,6 +14,7 @@ pub(crate) mod sections;
 pub(crate) mod syntax;
 mod variables;
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use roxmltree::{Document, Node};
@@ -271,6 +272,9 @@ struct Scan<'d> {
     file: Arc<str>,
     /// Where lines start.
     starts: Vec<usize>,
+    /// The last offset and its column, from 0. Counting continues there, or a file without line breaks would take
+    /// quadratic time.
+    last: Cell<(usize, usize)>,
 }
 
 impl<'d> Scan<'d> {
@@ -281,20 +285,26 @@ impl<'d> Scan<'d> {
             text,
             file,
             starts: std::iter::once(0).chain(breaks).collect(),
+            last: Cell::default(),
         }
     }
 
     fn at(&self, offset: usize) -> Position {
         let line = self.starts.partition_point(|start| *start <= offset);
-        let before = self
+        let start = self.starts[line - 1];
+        let last = Some(self.last.get()).filter(|(at, _)| (start..=offset).contains(at));
+        let (from, counted) = last.unwrap_or((start, 0));
+        let column = self
             .text
-            .get(self.starts[line - 1]..offset)
-            .unwrap_or_default();
+            .get(from..offset)
+            .map(|rest| counted + rest.chars().count());
+        self.last
+            .set(column.map_or((start, 0), |column| (offset, column)));
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         Position {
             file: Arc::clone(&self.file),
             line: count(line),
-            column: count(before.chars().count() + 1),
+            column: count(column.unwrap_or(0) + 1),
         }
     }
 }

@@ -53,6 +53,14 @@ fn positions_are_those_of_the_text() {
 }
 
 #[test]
+fn columns_count_characters_along_one_line() {
+    let (root, _) = load(&[("f.xml", "<a><b>ää</b><c/>\n<d/><e/></a>")], &[]);
+    let children = root.expect("well-formed").children;
+    let columns = children.iter().map(|it| it.position.column);
+    assert_eq!(Vec::from_iter(columns), [4, 13, 1, 5]);
+}
+
+#[test]
 fn variables_have_values_defaults_or_a_warning() {
     let text = "<a>${one}-${ two : d:2 }-${three}-${four:}</a>";
     let (root, findings) = load(&[("f.xml", text)], &[("one", "${five}"), ("five", "1")]);
