@@ -16,6 +16,8 @@ use crate::turn::Turn;
 
 /// How often a turn repeats dispatch for what the previous round has made deliverable.
 const ROUNDS: u64 = 4;
+/// The [work](crate::work) of copying an expired message with its new properties, beside routing and storing the copy.
+const EXPIRY: u64 = 16;
 
 impl Engine {
     /// Dispatches, and expires what dispatch has found expired. An expired message may be delivered from its expiry address
@@ -40,7 +42,7 @@ impl Engine {
         while !self.router.cx.is_exhausted()
             && let Some((queue, message)) = self.router.cx.expired.pop_front()
         {
-            self.router.cx.spend(2);
+            self.router.cx.spend(EXPIRY);
             expire_message(&mut self.router, queue, message, turn);
         }
         release_capacity(&mut self.router.cx.expired);

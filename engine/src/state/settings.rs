@@ -80,7 +80,7 @@ impl State {
         }
     }
 
-    /// Starts to merge the settings of all addresses again. Beyond the first few thousand, that takes further calls of
+    /// Starts to merge the settings of all addresses again. Beyond the first thousand, that takes further calls of
     /// [`State::refresh_address_settings`].
     fn invalidate_address_settings(&mut self) {
         const AT_ONCE: u64 = 8_192;
@@ -107,7 +107,8 @@ impl State {
 
     /// Updates the settings of one address.
     pub(crate) fn refresh_settings_of(&mut self, id: AddressId) {
-        self.work.spend(2);
+        // Matching the name against the patterns, and merging what matches.
+        self.work.spend(8);
         if let Some(address) = self.addresses.get_mut(id) {
             address.settings = self
                 .merged_settings
