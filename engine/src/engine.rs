@@ -15,8 +15,10 @@ mod session;
 
 use std::collections::BTreeSet;
 
-use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
-use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
+use hind_model::command::{
+    ClientSessionCommand, Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand,
+};
+use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, TransactionId};
 use hind_model::terminus::TerminusCommand;
 
 use crate::consumer_key::ConsumerKey;
@@ -217,10 +219,7 @@ impl Engine {
                 self.close_session_for_client(from, ClosingSession { id, lost, ticket }, turn);
             }
             Command::Session(id, command) => self.session_command(from, id, command, turn),
-            Command::ClientSession(id, command) => {
-                self.mqtt_sessions
-                    .client_session(&mut self.router, from, id, command, turn)
-            }
+            Command::ClientSession(id, command) => self.mqtt_command(from, id, command, turn),
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => {
                 self.large.upload(&mut self.router, from, id, command, turn)
@@ -285,6 +284,24 @@ impl Engine {
     /// The effects that wait for durability.
     pub fn gate(&self) -> &Gate {
         &self.router.cx.gate
+    }
+
+    fn mqtt_command(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        command: ClientSessionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        if matches!(command, ClientSessionCommand::Leave { .. })
+            && !self.close_surplus_consumers(from, false, turn)
+        {
+            return self
+                .deferred
+                .repeat(from, Command::ClientSession(id, command));
+        }
+        self.mqtt_sessions
+            .client_session(&mut self.router, from, id, command, turn);
     }
 
     fn consumer_command(

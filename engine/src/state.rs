@@ -2,6 +2,7 @@
 //! All durable state, and the only way to change it: [`State::apply`]. The active broker, recovery and a backup apply the same
 //! records, so they reach the same state.
 
+mod arriving;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
@@ -37,6 +38,7 @@ use crate::storage::record::{
     PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
 };
 use crate::work::{BINDING, Work};
+use arriving::Arriving;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
@@ -47,7 +49,7 @@ use settings::MergedSettings;
 /// and counters.
 ///
 /// *Invariants*: a message is in `logged` exactly if its record is live in the log; it lists exactly the durable
-/// queues it is on.
+/// queues it is on or, while it is in `arriving`, has yet to be put on.
 #[derive(Debug)]
 pub struct State {
     /// The effective settings: the configuration with the run-time settings applied.
@@ -70,6 +72,7 @@ pub struct State {
     /// The start of the current epoch.
     pub branch: Option<BranchStart>,
     logged: Logged,
+    arriving: BTreeMap<MessageId, Arriving>,
     /// The reference counts of large bodies.
     pub large: References,
     /// Pages.
@@ -114,6 +117,7 @@ impl State {
             highest_id: 0,
             branch: None,
             logged: Logged::default(),
+            arriving: BTreeMap::new(),
             large: References::default(),
             pages: Pages::default(),
             retained: Retained::new(settings.wildcard),
@@ -327,7 +331,11 @@ impl State {
 
     fn apply_message(&mut self, record: &MessageRecord, live: &mut Liveness) {
         let id = record.message.id;
-        for route in &record.routes {
+        let at_once = match self.arriving.contains_key(&id) {
+            true => &[],
+            false => record.routes.as_slice(),
+        };
+        for route in at_once {
             if self.queues.get(route.queue).is_none() {
                 self.unnamed.insert(route.queue);
                 self.queues.insert(Queue::unnamed(route.queue));
@@ -486,20 +494,24 @@ impl State {
     pub(crate) fn message_record(&self, id: MessageId) -> Option<MessageRecord> {
         let queues = self.logged.queues(id);
         let any = queues.clone().next()?;
-        let any = self
-            .queues
-            .get(any)
-            .or_else(|| Some(self.deleted_queues.get(&any)?))?;
+        let arriving = self.arriving.get(&id);
+        let message = arriving.map(|it| &it.message).or_else(|| {
+            let deleted = || Some(&**self.deleted_queues.get(&any)?);
+            Some(&self.queues.get(any).or_else(deleted)?.entry(id)?.message)
+        })?;
         let route = |queue: QueueId| {
-            let entry = self.queues.get(queue)?.entry(id)?;
+            let (count, scheduled) = match self.queues.get(queue)?.entry(id) {
+                Some(entry) => (entry.attempts, entry.scheduled),
+                None => (0, arriving?.scheduled),
+            };
             Some(Route {
                 queue,
-                count: entry.attempts,
-                scheduled: entry.scheduled,
+                count,
+                scheduled,
             })
         };
         Some(MessageRecord {
-            message: any.entry(id)?.message.clone(),
+            message: message.clone(),
             routes: queues.filter_map(route).collect(),
         })
     }
@@ -524,7 +536,7 @@ impl State {
     /// # Panics
     /// If one does not hold.
     pub fn check(&self) {
-        let mut on_queues = 0;
+        let mut on_queues = self.arriving_routes();
         // During replay, a queue may not have its name yet.
         for queue in self.queues.by_id().chain(self.deleted()) {
             queue.check();

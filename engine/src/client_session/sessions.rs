@@ -186,14 +186,20 @@ impl ClientSessions {
 
     /// Subscriptions of a session, oldest first.
     pub fn subscriptions_of(&self, id: ClientSessionId) -> Vec<&SubscriptionRecord> {
-        let first = (id, Arc::from(""));
-        let of = self.by_filter.range(first..);
-        let of = of.take_while(|((session, _), _)| *session == id);
-        let mut all: Vec<_> = of
-            .filter_map(|(_, id)| self.subscriptions.get(*id))
-            .collect();
+        let mut all: Vec<_> = self.subscriptions_by_filter(id).collect();
         all.sort_unstable_by_key(|record| record.id);
         all
+    }
+
+    /// The subscriptions of a session, sorted by filter.
+    pub(crate) fn subscriptions_by_filter(
+        &self,
+        id: ClientSessionId,
+    ) -> impl Iterator<Item = &SubscriptionRecord> {
+        let first = (id, Arc::from(""));
+        let of = self.by_filter.range(first..);
+        let of = of.take_while(move |((session, _), _)| *session == id);
+        of.filter_map(|(_, id)| self.subscriptions.get(*id))
     }
 
     /// The subscription of a session with that filter.

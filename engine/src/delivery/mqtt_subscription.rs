@@ -119,6 +119,7 @@ pub(super) fn make_queue_durable(
     if let Some(open) = address.and_then(|address| address.paging.open) {
         router.pages.close_page(&mut router.cx, open);
     }
+    router.fan_outs.rematch(id);
     router.cx.commit(Some(from), &[record], true, turn);
 }
 

@@ -53,7 +53,7 @@ impl Engine {
         let is_released = match self.router.cx.client_session_of(client) {
             // The next connection of an MQTT client may take the same queues as soon as this one has left the session.
             Some(_) => {
-                self.close_surplus_consumers(client, turn)
+                self.close_surplus_consumers(client, true, turn)
                     && self.unmetered(|engine| engine.release_connection(client, turn))
             }
             None => self.release_connection(client, turn),
@@ -66,7 +66,12 @@ impl Engine {
     }
 
     /// Closes consumers until few enough are left for one step. Returns false if the work budget ended first.
-    fn close_surplus_consumers(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
+    pub(super) fn close_surplus_consumers(
+        &mut self,
+        client: ConnectionId,
+        lost: bool,
+        turn: &mut Turn<'_>,
+    ) -> bool {
         const AT_ONCE: usize = 256;
         while let Some(state) = self.router.cx.clients.get(client)
             && state.consumers.len() > AT_ONCE
@@ -75,7 +80,7 @@ impl Engine {
             if self.router.cx.is_exhausted() {
                 return false;
             }
-            close_consumer(&mut self.router, (client, id), true, turn);
+            close_consumer(&mut self.router, (client, id), lost, turn);
         }
         true
     }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hind_model::command::{Command, UploadCommand};
+use hind_model::command::{ClientSessionCommand, Command, UploadCommand};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::terminus::TerminusCommand;
 
@@ -70,6 +70,18 @@ impl Deferred {
         self.by_client.keys().any(|it| cx.jobs_of(*it) == 0)
     }
 
+    /// Whether a connection's input ends with its disconnection or with an MQTT DISCONNECT.
+    pub fn is_leaving(&self, client: ConnectionId) -> bool {
+        let is_leave = |it: &Command| {
+            matches!(
+                it,
+                Command::ClientSession(_, ClientSessionCommand::Leave { .. })
+            )
+        };
+        let backlog = self.by_client.get(&client);
+        backlog.is_some_and(|it| it.has_disconnected || it.commands.iter().any(is_leave))
+    }
+
     pub fn push(&mut self, client: ConnectionId, command: Command) {
         let backlog = self.by_client.entry(client).or_default();
         let size = command_size(&command);
@@ -80,6 +92,16 @@ impl Deferred {
             backlog.is_throttled = true;
             self.throttles.push((client, true));
         }
+    }
+
+    /// Repeats a command, before the connection's other input, because it has done only a part of its work.
+    pub fn repeat(&mut self, client: ConnectionId, command: Command) {
+        self.push(client, command);
+        self.by_client
+            .entry(client)
+            .or_default()
+            .commands
+            .rotate_right(1);
     }
 
     pub fn push_disconnection(&mut self, client: ConnectionId) {

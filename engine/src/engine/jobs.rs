@@ -28,9 +28,10 @@ const JOBS: &[Job] = &[
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.mqtt_sessions.deadline(),
         run: |engine, turn| {
+            let is_leaving = |client| engine.deferred.is_leaving(client);
             engine
                 .mqtt_sessions
-                .expire_takeovers(&mut engine.router, turn)
+                .expire_takeovers(&mut engine.router, is_leaving, turn)
         },
     },
     // Expiry of MQTT sessions, and delayed wills.
@@ -95,6 +96,18 @@ const JOBS: &[Job] = &[
                 .continue_large_commit(&mut engine.router, turn)
         },
     },
+    // Sends to thousands of queues: matching the queues.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.router.fan_outs.is_matching()),
+        deadline: |engine, now| at_once(engine.router.fan_outs.is_matching(), now),
+        run: Engine::continue_postponed_sends,
+    },
+    // Sends to thousands of queues: putting the message on them.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.router.fan_outs.is_enqueuing()),
+        deadline: |engine, now| at_once(engine.router.fan_outs.is_enqueuing(), now),
+        run: |engine, turn| engine.router.continue_enqueuing(turn),
+    },
     // Addresses that are deleted with many queues.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.router.is_deleting_addresses()),
@@ -112,6 +125,16 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.router.cx)),
         deadline: |engine, now| at_once(engine.management.can_reply(&engine.router.cx), now),
         run: |engine, turn| engine.management.continue_replies(&mut engine.router, turn),
+    },
+    // CONNECTs that have waited for the end of an MQTT session.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.mqtt_sessions.can_retry(&engine.router.cx)),
+        deadline: |engine, now| at_once(engine.mqtt_sessions.can_retry(&engine.router.cx), now),
+        run: |engine, turn| {
+            engine
+                .mqtt_sessions
+                .retry_after_end(&mut engine.router, turn)
+        },
     },
     // Deferred commands and disconnections.
     Job {

@@ -15,11 +15,42 @@ use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::management::Close;
 use crate::routing::Router;
+use crate::routing::fan_out::wide_reach;
 use crate::turn::{Turn, Unit};
 
 impl Engine {
-    /// Handles a send and replies to it.
+    /// Handles a send and replies to it: now or, if it has thousands of queues, in later turns.
     pub(super) fn send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        match wide_reach(&mut self.router.cx, from, &send) {
+            Some(queues) => self
+                .router
+                .begin_matching(from, session, send, queues, turn.now.wall),
+            None => self.send_now(from, session, send, turn),
+        }
+    }
+
+    /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
+    pub(super) fn continue_postponed_sends(&mut self, turn: &mut Turn<'_>) {
+        while let Some((from, session, send)) =
+            self.router.fan_outs.continue_matching(&mut self.router.cx)
+        {
+            // A newer connection of the same client may have replaced this one, and repeats the send.
+            if self.router.cx.clients.contains_key(from) {
+                self.send_now(from, session, send, turn);
+            }
+            self.router
+                .fan_outs
+                .end_matching(&mut self.router.cx, from, turn);
+        }
+    }
+
+    fn send_now(
         &mut self,
         from: ConnectionId,
         session: SessionId,

@@ -25,6 +25,8 @@ use hind_model::security::user::Identity;
 
 use super::MqttSessions;
 use super::acknowledge::{acknowledge_packet, complete_packet, receive_packet, release_packet};
+use super::ending::{drop_portion, has_surplus};
+use super::takeover::WaitingConnect;
 use super::unsubscribe::{drop_subscription, unsubscribe};
 use super::will::send_will_of;
 use crate::client_session::sessions::ClientSession;
@@ -107,6 +109,20 @@ impl MqttSessions {
         let holder = before.and_then(|before| before.connection);
         if let Some(holder) = holder.filter(|holder| *holder != from) {
             return self.wait_for_session(&mut router.cx, holder, from, session, attach, turn);
+        }
+        let is_due = |at: u64| at <= turn.now.wall;
+        let ends = |it: &&ClientSession| attach.clean || it.ends_at.is_some_and(is_due);
+        let ending = before
+            .filter(|_| holder.is_none())
+            .filter(ends)
+            .map(|it| it.id);
+        if let Some(id) = ending.filter(|id| has_surplus(&router.cx, *id)) {
+            let connect = WaitingConnect {
+                from,
+                session,
+                attach,
+            };
+            return self.wait_for_end(&mut router.cx, id, connect, turn);
         }
         let ticket = attach.ticket;
         match try_attach(router, from, session, attach, turn) {
@@ -328,9 +344,13 @@ pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
     }
 }
 
-/// Ends a session: publishes a pending will, then deletes the session's queues.
+/// Ends a session: publishes a pending will, then deletes the session's queues. If those are too many for one turn, the
+/// session's timer [continues](super::ending).
 fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
     send_will_of(router, id, turn);
+    if has_surplus(&router.cx, id) {
+        return drop_portion(router, id, turn);
+    }
     let Some(session) = router.cx.state.client_sessions.get(id) else {
         return;
     };

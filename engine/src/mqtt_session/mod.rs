@@ -4,18 +4,22 @@
 
 mod acknowledge;
 pub(crate) mod attach;
+mod ending;
 mod takeover;
 mod unsubscribe;
 mod will;
 
+use hind_model::id::ClientSessionId;
 use hind_model::time::Instant;
 
-use takeover::Takeovers;
+use takeover::{Takeovers, WaitingConnect};
 
-/// Connects MQTT clients to their sessions, and holds the CONNECTs that wait for a takeover.
+/// Connects MQTT clients to their sessions, and holds the CONNECTs that wait for one.
 #[derive(Debug, Default)]
 pub(crate) struct MqttSessions {
     waiting: Takeovers,
+    /// The CONNECTs that wait for the end of a session.
+    after_end: Vec<(ClientSessionId, WaitingConnect)>,
 }
 
 impl MqttSessions {

@@ -20,12 +20,12 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a CONNECT that may not take over waits for a DISCONNECT of the old connection to be read.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A CONNECT that waits until another connection releases its session.
+/// A CONNECT that waits until another connection releases its session, or until that session has ended.
 #[derive(Debug)]
-struct WaitingConnect {
-    from: ConnectionId,
-    session: SessionId,
-    attach: Attach,
+pub(super) struct WaitingConnect {
+    pub from: ConnectionId,
+    pub session: SessionId,
+    pub attach: Attach,
 }
 
 /// The waiting CONNECTs, by the connection that holds their session.
@@ -105,12 +105,25 @@ impl MqttSessions {
     }
 
     /// Handles timeouts. The holder loses its session if a CONNECT may take it over; otherwise the CONNECTs are
-    /// refused.
-    pub(crate) fn expire_takeovers(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    /// refused. A holder for which `is_leaving` holds has closed in time, and keeps the session until its deferred commands
+    /// are done.
+    pub(crate) fn expire_takeovers(
+        &mut self,
+        router: &mut Router,
+        is_leaving: impl Fn(ConnectionId) -> bool,
+        turn: &mut Turn<'_>,
+    ) {
         while let Some((at, holder)) = self.waiting.deadlines.first().copied()
             && at <= turn.now.monotonic
         {
             let waiting = self.waiting.take(holder);
+            if is_leaving(holder) {
+                let until = turn.now.monotonic.after(DISCONNECT_TIMEOUT);
+                for connect in waiting {
+                    self.waiting.add(holder, until, connect);
+                }
+                continue;
+            }
             if waiting.iter().any(|connect| connect.attach.take_over) {
                 self.disconnect_session(router, holder, turn);
             }

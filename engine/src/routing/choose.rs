@@ -6,9 +6,27 @@ use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
+use super::fan_out::Matches;
 use super::{Chosen, Router, Target};
 use crate::address::full_policy::Admission;
+use crate::context::Context;
 use crate::flow_control::address_full::{admission_of, drops};
+use crate::queue::Queue;
+
+/// Whether a queue of the message's address, or of a wildcard address that matches it, takes the message.
+#[inline]
+pub(super) fn takes(
+    cx: &Context,
+    queue: &Queue,
+    message: &Message,
+    routing: Option<RoutingType>,
+    from: Option<ConnectionId>,
+) -> bool {
+    let other_type = routing.is_some_and(|routing| routing != queue.routing());
+    let unwanted = from.is_some() && queue.no_local_of == from;
+    let publisher = || cx.clients.get(from?)?.client_id();
+    !other_type && !unwanted && !queue.is_excluded(message) && queue.accepts(message, publisher)
+}
 
 impl Router {
     /// The queues for a message. A wildcard address counts as an address of its own, so its anycast queues get a copy.
@@ -20,6 +38,7 @@ impl Router {
         routing: Option<RoutingType>,
         from: Option<ConnectionId>,
         overflows: bool,
+        matches: Option<Matches>,
     ) -> Chosen {
         let mut chosen = Chosen::default();
         let clients = &self.cx.clients;
@@ -31,7 +50,10 @@ impl Router {
             }
             return chosen;
         }
-        let reach = self.cx.state.addresses.reach(target.address);
+        let mut reach = self.cx.state.addresses.reach(target.address);
+        if let Some(matches) = matches.filter(|_| !overflows) {
+            reach = matches.choose(&reach, &mut chosen);
+        }
         // One unit covers a direct delivery, too.
         self.cx.state.work.spend_each(reach.len());
         if !message.durable {
@@ -39,13 +61,8 @@ impl Router {
         }
         let mut anycast: SmallVec<[(AddressId, QueueId); 4]> = SmallVec::new();
         for queue in reach.iter().filter_map(|id| self.cx.state.queues.get(*id)) {
-            let other_type = routing.is_some_and(|routing| routing != queue.routing());
-            let unwanted = from.is_some() && queue.no_local_of == from;
-            if other_type
-                || unwanted
-                || overflows && !self.has_capacity(queue.address_id())
-                || queue.is_excluded(message)
-                || !queue.accepts(message, publisher)
+            if overflows && !self.has_capacity(queue.address_id())
+                || !takes(&self.cx, queue, message, routing, from)
             {
                 continue;
             }

@@ -9,6 +9,7 @@ mod create_queue;
 mod delete_address;
 mod deploy;
 mod divert;
+pub(crate) mod fan_out;
 mod named;
 pub(crate) mod notification;
 mod on_behalf;
@@ -50,6 +51,7 @@ use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
 use deploy::Deployment;
 use divert::Diverted;
+use fan_out::{FanOuts, is_wide};
 use named::take_named;
 use presence::Presences;
 use retroactive::RetroactiveCopy;
@@ -70,6 +72,7 @@ pub(crate) struct Router {
     pub pages: PageStore,
     pub flow: FlowControl,
     pub purges: Purges,
+    pub fan_outs: FanOuts,
     diverts: Diverts,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
@@ -106,6 +109,7 @@ impl Router {
             pages: PageStore::default(),
             flow: FlowControl::default(),
             purges: Purges::default(),
+            fan_outs: FanOuts::default(),
             retroactive: VecDeque::new(),
             deletions: VecDeque::new(),
             deployment: Deployment::default(),
@@ -163,7 +167,14 @@ impl Router {
     ) {
         let message = self.stamp(send.message, from, session, target, turn.now.wall);
         let retained = send.retain.then(|| message.clone());
-        let routed = self.route(message, target, send.routing, Some(from), turn);
+        let can_wait = self.fan_outs.has_matches();
+        let mut routed = self.route(message, target, send.routing, Some(from), turn);
+        let is_fan_out = can_wait && is_wide(&self.cx, &routed);
+        if is_fan_out {
+            self.cx
+                .state
+                .begin_arrival(&routed.message, routed.scheduled);
+        }
         routed.records(&mut unit);
         if let Some(retained) = retained {
             self.retain(routed.original(retained), &mut unit);
@@ -172,6 +183,9 @@ impl Router {
         self.cx.commit(Some(from), &unit, sync, turn);
         if self.cx.settings.audit.message {
             self.cx.audit_sent(from, &routed.message, turn);
+        }
+        if is_fan_out {
+            self.fan_outs.begin_enqueuing(&self.cx, from, &mut routed);
         }
         self.enqueue_routed(Some(from), routed, turn);
     }
@@ -233,6 +247,10 @@ impl Router {
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Routed {
+        let matches = match purpose {
+            Purpose::Send => self.fan_outs.take_matches(from, &message),
+            Purpose::Undelivered | Purpose::Placement => None,
+        };
         let id = self.cx.new_id(turn);
         let own = Arc::make_mut(&mut message);
         own.id = MessageId(id);
@@ -260,7 +278,7 @@ impl Router {
                 self.choose_named(&message, target.address, &named)
             }
             (false, Some(_)) => Chosen::default(),
-            (false, None) => self.choose(&message, target, routing, from, overflows),
+            (false, None) => self.choose(&message, target, routing, from, overflows, matches),
         };
         if overflows {
             let fill = self.cx.fill(target.address);

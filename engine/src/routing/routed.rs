@@ -52,11 +52,15 @@ pub(super) struct Chosen {
 impl Chosen {
     /// Adds a queue.
     pub fn add(&mut self, queue: &Queue, message: &Message) {
-        match queue.logs(message) {
-            true => self.logged.push(queue.id()),
-            false => self.volatile.push(queue.id()),
+        self.push(queue.id(), queue.address_id(), queue.logs(message));
+    }
+
+    /// Adds a queue of `address`, for which the message is journalled or not.
+    pub fn push(&mut self, queue: QueueId, address: AddressId, is_logged: bool) {
+        match is_logged {
+            true => self.logged.push(queue),
+            false => self.volatile.push(queue),
         }
-        let address = queue.address_id();
         if !self.addresses.contains(&address) {
             self.addresses.push(address);
         }

@@ -27,7 +27,7 @@ impl Router {
     /// any values that the producer set.
     pub(crate) fn stamp(
         &self,
-        mut message: Arc<Message>,
+        message: Arc<Message>,
         from: ConnectionId,
         session: SessionId,
         target: Target,
@@ -35,13 +35,24 @@ impl Router {
     ) -> Arc<Message> {
         let address = self.cx.state.addresses.get(target.address);
         let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
+        self.stamp_with(message, from, session, arrival.then_some(wall))
+    }
+
+    /// [`Router::stamp`] with this arrival time, or with none.
+    pub(super) fn stamp_with(
+        &self,
+        mut message: Arc<Message>,
+        from: ConnectionId,
+        session: SessionId,
+        arrival: Option<u64>,
+    ) -> Arc<Message> {
         let user = self.cx.settings.populate_validated_user;
-        if !arrival && !user {
+        if arrival.is_none() && !user {
             return message;
         }
         let mut replaced: SmallVec<[&str; 2]> = SmallVec::new();
         replaced.extend(user.then_some(properties::VALIDATED_USER));
-        replaced.extend(arrival.then_some(properties::INGRESS_TIMESTAMP));
+        replaced.extend(arrival.and(Some(properties::INGRESS_TIMESTAMP)));
         let mut stamped = message.properties.without(&replaced);
         let user = user
             .then(|| self.cx.user_of(from, session))
@@ -49,7 +60,7 @@ impl Router {
         if let Some(user) = user {
             stamped.push(properties::VALIDATED_USER, Value::Text(&user));
         }
-        if arrival {
+        if let Some(wall) = arrival {
             let wall = i64::try_from(wall).unwrap_or(i64::MAX);
             stamped.push(properties::INGRESS_TIMESTAMP, Value::Long(wall));
         }

@@ -67,11 +67,17 @@ impl State {
         }
         for queue in self.queues.iter().filter(|queue| queue.durable) {
             digest.add(format_args!("{:?}", queue.record));
-            for (id, entry) in queue.sorted() {
-                if entry.paged.is_none() && queue.logs(&entry.message) {
-                    (id, entry.attempts, entry.scheduled).hash(&mut digest.0);
-                    digest.message(&entry.message);
-                }
+            let entries = queue.entries().map(|(_, entry)| entry);
+            let logged = entries.filter(|it| it.paged.is_none() && queue.logs(&it.message));
+            let mut all = Vec::from_iter(logged.map(|it| (&it.message, it.attempts, it.scheduled)));
+            all.extend(
+                self.arriving_on(queue)
+                    .map(|it| (&it.message, 0, it.scheduled)),
+            );
+            all.sort_by_key(|(message, ..)| message.id);
+            for (message, attempts, scheduled) in all {
+                (message.id, attempts, scheduled).hash(&mut digest.0);
+                digest.message(message);
             }
         }
         let lines = self.page_lines().into_iter();

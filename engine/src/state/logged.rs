@@ -36,6 +36,11 @@ impl Logged {
         self.single.get(message).copied().into_iter().chain(shared)
     }
 
+    pub fn contains(&self, message: MessageId, queue: QueueId) -> bool {
+        let shared = self.shared.get(message);
+        self.single.get(message) == Some(&queue) || shared.is_some_and(|it| it.contains_key(queue))
+    }
+
     /// Replaces the queues of a message.
     pub fn set(&mut self, message: MessageId, routes: &[Route]) {
         if !self.shared.is_empty() {

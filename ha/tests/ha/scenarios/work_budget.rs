@@ -29,7 +29,7 @@ impl Broker {
     }
 
     /// Runs one turn, and checks its work.
-    fn bounded(&mut self, input: Input) {
+    pub(crate) fn bounded(&mut self, input: Input) {
         let before = self.node.engine().work_done();
         let mut effects = Default::default();
         self.node.handle(self.now, input, &mut effects);
@@ -38,7 +38,7 @@ impl Broker {
         self.carry_out(effects);
     }
 
-    fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         let deadline = self.node.engine().deadline(self.now);
         deadline.is_some_and(|at| at <= self.now.monotonic)
     }
