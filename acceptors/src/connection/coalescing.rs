@@ -12,8 +12,8 @@ use hind_model::time::Instant;
 /// The input of this much time is read at once.
 const BATCH_TIME: Duration = Duration::from_micros(250);
 /// After this long without a read, the input below the mark is read, too.
-const PATIENCE: Duration = Duration::from_millis(1);
-/// Coalescing starts after this many reads in [`PATIENCE`].
+const READ_TIMEOUT: Duration = Duration::from_millis(1);
+/// Coalescing starts after this many reads within [`READ_TIMEOUT`].
 const READS: u8 = 16;
 /// Coalescing does not start for this long after the broker has written to the client.
 const AFTER_OUTPUT: Duration = Duration::from_millis(50);
@@ -50,7 +50,7 @@ impl Coalescing {
             self.since = now;
             return None;
         }
-        if elapsed > PATIENCE {
+        if elapsed > READ_TIMEOUT {
             self.count_from(now);
             return None;
         }
@@ -74,7 +74,7 @@ impl Coalescing {
 
     /// When [`Coalescing::expire`] is due.
     pub fn deadline(&self) -> Option<Instant> {
-        self.is_on.then(|| self.since.after(PATIENCE))
+        self.is_on.then(|| self.since.after(READ_TIMEOUT))
     }
 
     /// Stops coalescing if the mark was not reached in time.
