@@ -17,10 +17,11 @@ const READ_TIMEOUT: Duration = Duration::from_millis(1);
 const READS: u8 = 16;
 /// Coalescing does not start for this long after the broker has written to the client.
 const AFTER_OUTPUT: Duration = Duration::from_millis(50);
-/// With fewer batches than this before the input stopped, the client probably waits for its messages on another connection.
-const BATCHES_OF_A_STREAM: u8 = 4;
-/// Coalescing does not start for this long then.
-const AFTER_FAILURE: Duration = Duration::from_secs(1);
+/// A client that does not reach the mark once may be waiting for its messages on another connection. Coalescing then does
+/// not start for this long, doubled for each such failure in a row.
+const AFTER_FAILURE: Duration = Duration::from_millis(4);
+/// The most doublings: about a second.
+const DOUBLINGS_MAX: u8 = 8;
 /// The highest mark, in bytes. The kernel enlarges the receive buffer for a higher one.
 const MARK_MAX: u32 = 32 * 1024;
 
@@ -31,6 +32,8 @@ pub(super) type Mark = u32;
 #[derive(Debug, Default)]
 pub(super) struct Coalescing {
     is_on: bool,
+    /// How often in a row the mark was not reached once.
+    failures: u8,
     /// The reads since `since`, or the batches while it is on.
     reads: u8,
     bytes: u32,
@@ -80,10 +83,13 @@ impl Coalescing {
     /// Stops coalescing if the mark was not reached in time.
     pub fn expire(&mut self, now: Instant) -> Option<Mark> {
         self.deadline().filter(|deadline| *deadline <= now)?;
-        match self.reads < BATCHES_OF_A_STREAM {
-            true => self.stop(now.after(AFTER_FAILURE)),
-            false => self.stop(now),
+        if self.reads > 0 {
+            self.failures = 0;
+            return self.stop(now);
         }
+        let pause = AFTER_FAILURE * (1 << self.failures);
+        self.failures = (self.failures + 1).min(DOUBLINGS_MAX);
+        self.stop(now.after(pause))
     }
 
     fn stop(&mut self, until: Instant) -> Option<Mark> {
@@ -95,6 +101,7 @@ impl Coalescing {
     fn count_from(&mut self, since: Instant) {
         *self = Self {
             since,
+            failures: self.failures,
             ..Self::default()
         };
     }
@@ -158,9 +165,14 @@ mod tests {
     #[test]
     fn a_client_that_waits_for_each_message_is_delayed_once_a_second() {
         let mut coalescing = Coalescing::default();
-        assert!(stream(&mut coalescing, 0..1_000, 50, 100).is_some());
-        assert_eq!(coalescing.expire(at(2_000)), Some(1));
-        let (time, _) = stream(&mut coalescing, 2_000..2_000_000, 50, 100).expect("a mark");
-        assert!(time > 1_002_000, "{time}");
+        let mut starts = vec![0];
+        for _ in 0..12 {
+            let from = starts[starts.len() - 1] + 1_000;
+            let (time, _) = stream(&mut coalescing, from..u64::MAX, 50, 100).expect("a mark");
+            assert_eq!(coalescing.expire(at(time + 1_000)), Some(1));
+            starts.push(time);
+        }
+        assert!(starts[2] - starts[1] < 10_000, "{starts:?}");
+        assert!((1_000_000..1_100_000).contains(&(starts[12] - starts[11])));
     }
 }
