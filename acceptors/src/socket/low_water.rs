@@ -52,6 +52,8 @@ mod tests {
         let address = listener.local_addr().expect("an address");
         let mut client = std::net::TcpStream::connect(address).expect("a connection");
         let (socket, _) = listener.accept().await.expect("a client");
+        // Tokio takes an accepted socket for readable until a read fails.
+        assert!(socket.try_read(&mut [0; 16]).is_err());
         set(&socket, 100);
         client.write_all(b"short").expect("a write");
         if *IS_SUPPORTED {
