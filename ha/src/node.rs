@@ -61,7 +61,7 @@ pub struct Node {
     pub(crate) checkpoint: Checkpoint,
     pub(crate) scrub: Scrub,
     /// The engine's budget in each turn, in units of [`work`].
-    work_budget: u64,
+    pub(crate) work_budget: u64,
 }
 
 /// The reason for a write of `node.state`, which decides what follows it.
@@ -274,7 +274,9 @@ impl Node {
             .as_ref()
             .and_then(|replication| replication.repairs.retry_at);
         let is_replica = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
-        let following = (is_replica && self.engine.has_following_work()).then_some(now.monotonic);
+        let lags = (self.replication.as_ref()).is_some_and(|replication| replication.stream.lags);
+        let has_work = lags || self.engine.has_following_work();
+        let following = (is_replica && has_work).then_some(now.monotonic);
         let all = [
             engine,
             following,

@@ -61,7 +61,7 @@ pub(crate) struct Replication {
     /// Requests that came behind a `Hello` that the machine has not handled yet.
     behind_hello: Vec<(LinkId, PeerEvent)>,
     /// The record stream from the active broker, on the replica.
-    stream: Stream,
+    pub(crate) stream: Stream,
     /// The reads of files that are in flight.
     reads: Reads,
     /// Deletes of files, each waiting for the replica to reach a position.

@@ -38,6 +38,8 @@ pub(crate) struct Stream {
     unneeded: VecDeque<(Position, File)>,
     /// The last `Durable` position and `Taken` count that were reported.
     reported: (Position, u64),
+    /// The work budget has ended before the messages that had arrived.
+    pub(crate) lags: bool,
 }
 
 /// What a stream waits for.
@@ -182,8 +184,14 @@ impl Node {
             // Waiting for the disk, or already following.
             _ => {}
         }
-        while self.may_take_next() && self.take_next(now, link, effects) {}
+        // A replica that has fallen behind must still answer heartbeats, or the active broker drops it.
+        let limit = self.engine.work_done().saturating_add(self.work_budget);
+        let mut is_spent = false;
+        while !is_spent && self.may_take_next() && self.take_next(now, link, effects) {
+            is_spent = self.engine.work_done() >= limit;
+        }
         let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
+        stream.lags = is_spent && !stream.arrived.is_empty();
         stream.files.fetch(link, effects);
     }
 

@@ -6,6 +6,7 @@ mod addresses;
 mod advisories;
 mod audit;
 mod backup_deletion;
+mod backup_lag;
 mod basics;
 mod broker;
 mod browsing;
