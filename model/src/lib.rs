@@ -13,6 +13,7 @@ pub mod event;
 pub mod ha;
 pub mod id;
 pub mod json;
+pub mod management;
 pub mod message;
 pub mod protocol;
 pub mod random;

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker as the web server sees it.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use hind_model::json::Json;
+use hind_model::management::{Answer, Caller, Cause, Fault, Kind, Query, Resource, Row};
+
+/// A result that arrives later.
+pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Answers management queries. The host passes them to the node.
+pub trait Broker: Send + Sync {
+    /// Runs one query.
+    fn query<'a>(&'a self, caller: &'a Caller, query: Query) -> Pending<'a, Result<Answer, Fault>>;
+}
+
+/// The management API for one caller.
+#[derive(Clone, Copy)]
+pub struct Management<'a> {
+    /// The broker.
+    pub broker: &'a dyn Broker,
+    /// The caller.
+    pub caller: &'a Caller,
+}
+
+impl std::fmt::Debug for Management<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Management").field(self.caller).finish()
+    }
+}
+
+impl Management<'_> {
+    /// The values of a resource's attributes, in their order.
+    ///
+    /// # Errors
+    /// The resource or an attribute does not exist, or the caller may not read it.
+    pub async fn read(&self, resource: &Resource, attributes: &[&str]) -> Result<Vec<Json>, Fault> {
+        let query = Query::Read(resource.clone(), owned(attributes));
+        match self.broker.query(self.caller, query).await? {
+            Answer::Rows { mut rows, .. } => rows.pop().map(|row| row.values).ok_or_else(mismatch),
+            Answer::Value(_) => Err(mismatch()),
+        }
+    }
+
+    /// Calls an operation.
+    ///
+    /// # Errors
+    /// The operation has failed or does not exist, or the caller may not call it.
+    pub async fn invoke(
+        &self,
+        resource: &Resource,
+        operation: &str,
+        parameters: Vec<Json>,
+    ) -> Result<Json, Fault> {
+        let query = Query::Invoke(resource.clone(), operation.to_owned(), parameters);
+        match self.broker.query(self.caller, query).await? {
+            Answer::Value(value) => Ok(value),
+            Answer::Rows { .. } => Err(mismatch()),
+        }
+    }
+
+    /// Visits the attributes of every resource of a kind. The node copies a portion per turn, and `visit` runs outside it.
+    ///
+    /// # Errors
+    /// An attribute does not exist.
+    pub async fn for_each(
+        &self,
+        kind: Kind,
+        attributes: &[&str],
+        mut visit: impl FnMut(Row) + Send,
+    ) -> Result<(), Fault> {
+        let (attributes, mut after) = (owned(attributes), None);
+        loop {
+            let attributes = Arc::clone(&attributes);
+            let query = Query::Rows {
+                kind,
+                attributes,
+                after,
+            };
+            let Answer::Rows { rows, next } = self.broker.query(self.caller, query).await? else {
+                return Err(mismatch());
+            };
+            rows.into_iter().for_each(&mut visit);
+            if next.is_none() {
+                return Ok(());
+            }
+            after = next;
+        }
+    }
+}
+
+fn owned(attributes: &[&str]) -> Arc<[String]> {
+    attributes.iter().map(|name| (*name).to_owned()).collect()
+}
+
+fn mismatch() -> Fault {
+    Fault::new(Cause::Failed, "The broker's answer does not fit the query")
+}

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What port 8161 serves: Jolokia, metrics, health and the console. It turns a complete HTTP request into a response; the
+//! sockets are in `hind-acceptors`.
+#![forbid(unsafe_code)]
+
+pub mod broker;
+
+/// A request with its whole body.
+pub type Request = http::Request<bytes::Bytes>;
+/// A response with its whole body.
+pub type Response = http::Response<bytes::Bytes>;
