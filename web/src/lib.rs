@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod broker;
+pub mod status;
 
 /// A request with its whole body.
 pub type Request = http::Request<bytes::Bytes>;

@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What is wrong with a broker, derived from its [`Status`].
+
+use std::time::Duration;
+
+use super::{AcceptorState, Pair, Replica, Role, Status};
+
+/// A turn or a sync is meant to take milliseconds. Clients have waited noticeably after this long.
+const STUCK_AFTER: Duration = Duration::from_millis(1_500);
+/// A turn that has run for this long will not end.
+const HUNG_AFTER: Duration = Duration::from_secs(30);
+
+/// A condition that an operator should know of, with its explanation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Fault {
+    /// The condition.
+    pub condition: Condition,
+    /// How bad it is.
+    pub severity: Severity,
+    /// The consequence and what to do, in whole sentences.
+    pub text: String,
+}
+
+/// The cause of a [`Fault`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Condition {
+    /// A turn does not end.
+    TurnStuck,
+    /// A write or sync of the journal does not end.
+    JournalStuck,
+    /// The broker does not serve yet.
+    Starting,
+    /// The broker stops.
+    Stopping,
+    /// The broker is the passive one of a pair.
+    Passive,
+    /// The active broker's lease has expired.
+    NoLease,
+    /// An acceptor takes no clients.
+    AcceptorDown,
+    /// `disk-full-policy` applies.
+    DiskFull,
+    /// The active broker has no replica.
+    ReplicaMissing,
+    /// The replica cannot take over yet.
+    ReplicaSynchronizing,
+    /// The passive broker knows of no active one.
+    PeerMissing,
+    /// The arbiter does not answer.
+    ArbiterUnreachable,
+}
+
+/// How bad a [`Fault`] is, in rising order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Severity {
+    /// No client is served here, as intended: the broker is the passive one of a pair.
+    Standby,
+    /// It needs attention, but is no reason to send clients elsewhere.
+    Degraded,
+    /// No client is served here.
+    Unavailable,
+    /// No client is served here until the process is restarted.
+    Fatal,
+}
+
+impl Condition {
+    /// All conditions.
+    pub const ALL: [Self; 12] = [
+        Self::TurnStuck,
+        Self::JournalStuck,
+        Self::Starting,
+        Self::Stopping,
+        Self::Passive,
+        Self::NoLease,
+        Self::AcceptorDown,
+        Self::DiskFull,
+        Self::ReplicaMissing,
+        Self::ReplicaSynchronizing,
+        Self::PeerMissing,
+        Self::ArbiterUnreachable,
+    ];
+
+    /// The name in metrics and health reports.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::TurnStuck => "turn-stuck",
+            Self::JournalStuck => "journal-stuck",
+            Self::Starting => "starting",
+            Self::Stopping => "stopping",
+            Self::Passive => "passive",
+            Self::NoLease => "no-lease",
+            Self::AcceptorDown => "acceptor-down",
+            Self::DiskFull => "disk-full",
+            Self::ReplicaMissing => "replica-missing",
+            Self::ReplicaSynchronizing => "replica-synchronizing",
+            Self::PeerMissing => "peer-missing",
+            Self::ArbiterUnreachable => "arbiter-unreachable",
+        }
+    }
+
+    fn fault(self, severity: Severity, text: impl Into<String>) -> Fault {
+        Fault {
+            condition: self,
+            severity,
+            text: text.into(),
+        }
+    }
+}
+
+impl Status {
+    /// The current faults, the worst first.
+    pub fn faults(&self) -> Vec<Fault> {
+        let pair = self.pair.as_ref();
+        let faults = [
+            self.stuck_turn(),
+            self.stuck_journal(),
+            self.role_fault(),
+            pair.and_then(Pair::lease_fault),
+            self.acceptor_fault(),
+            self.disk_fault(),
+            pair.and_then(|pair| pair.replica_fault(self.role)),
+            pair.and_then(Pair::arbiter_fault),
+        ];
+        let mut faults: Vec<Fault> = faults.into_iter().flatten().collect();
+        faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
+        faults
+    }
+
+    /// Whether the running turn is so late that a query would wait for it.
+    pub fn is_turn_stuck(&self) -> bool {
+        self.stuck_turn().is_some()
+    }
+
+    /// The steps of a recovery may take long, and a restart would only repeat them.
+    fn stuck_turn(&self) -> Option<Fault> {
+        let is_late = |busy: &Duration| *busy >= STUCK_AFTER && self.role != Role::Starting;
+        let busy = self.turn_busy.filter(is_late)?;
+        let severity = match busy >= HUNG_AFTER {
+            true => Severity::Fatal,
+            false => Severity::Unavailable,
+        };
+        let text = format!(
+            "The broker has been busy with one batch of commands for {:.1} s, and all clients wait. Check the host for CPU \
+             starvation or swapping; otherwise restart the broker.",
+            busy.as_secs_f64()
+        );
+        Some(Condition::TurnStuck.fault(severity, text))
+    }
+
+    /// Never fatal: a restarted broker would wait for the same disk.
+    fn stuck_journal(&self) -> Option<Fault> {
+        let is_late = |busy: &Duration| *busy >= STUCK_AFTER && self.role != Role::Starting;
+        let busy = self.journal_busy.filter(is_late)?;
+        let text = format!(
+            "The journal has been waiting for the disk for {:.1} s, and no durable message is acknowledged. Check the disk \
+             under the journal directory.",
+            busy.as_secs_f64()
+        );
+        Some(Condition::JournalStuck.fault(Severity::Unavailable, text))
+    }
+
+    fn role_fault(&self) -> Option<Fault> {
+        Some(match self.role {
+            Role::Active => return None,
+            Role::Starting => Condition::Starting.fault(
+                Severity::Unavailable,
+                "The broker is starting, and takes no clients yet.",
+            ),
+            Role::Stopping => Condition::Stopping.fault(
+                Severity::Unavailable,
+                "The broker is stopping or handing over, and takes no more clients.",
+            ),
+            Role::Passive => Condition::Passive.fault(
+                Severity::Standby,
+                "This broker is the passive one of its pair, and serves no clients.",
+            ),
+        })
+    }
+
+    fn acceptor_fault(&self) -> Option<Fault> {
+        let having = |state| self.acceptors.iter().filter(move |it| it.state == state);
+        let names = |state| Vec::from_iter(having(state).map(|it| &*it.name)).join(", ");
+        let down = names(AcceptorState::Down);
+        let is_any_open = having(AcceptorState::Open).next().is_some();
+        if self.role != Role::Active || down.is_empty() && is_any_open {
+            return None;
+        }
+        if down.is_empty() {
+            let text = "No acceptor is open. An acceptor with a lock coordinator opens when that has its lock.";
+            return Some(Condition::AcceptorDown.fault(Severity::Standby, text));
+        }
+        let severity = match is_any_open {
+            true => Severity::Degraded,
+            false => Severity::Unavailable,
+        };
+        let text = format!(
+            "These acceptors take no clients: {down}. They were stopped by management or could not bind their ports; see the log."
+        );
+        Some(Condition::AcceptorDown.fault(severity, text))
+    }
+
+    /// Consumers are served, and are what frees the disk.
+    fn disk_fault(&self) -> Option<Fault> {
+        let disk = self.disk.filter(|disk| disk.is_full)?;
+        let text = format!(
+            "The disk has reached its limit, with {} of {} MiB free, so producers are blocked or refused. Consume messages, \
+             free space, or change max-disk-usage or min-disk-free.",
+            disk.free >> 20,
+            disk.total >> 20
+        );
+        Some(Condition::DiskFull.fault(Severity::Degraded, text))
+    }
+}
+
+impl Pair {
+    fn lease_fault(&self) -> Option<Fault> {
+        let text = "The lease has expired: neither the arbiter nor the replica renewed it. Client traffic is suspended until \
+                    one does; check the connection to both.";
+        let fault = || Condition::NoLease.fault(Severity::Unavailable, text);
+        self.is_suspended.then(fault)
+    }
+
+    fn replica_fault(&self, role: Role) -> Option<Fault> {
+        let peer = self.peer_address.as_ref();
+        let at = peer.map_or_else(String::new, |peer| format!(" at {peer}"));
+        let (condition, text) = match (role, self.replica) {
+            (Role::Starting | Role::Stopping, _) | (_, Replica::InSync) => return None,
+            (Role::Active, Replica::Absent) => (
+                Condition::ReplicaMissing,
+                format!(
+                    "The replica{at} is missing, so no broker can take over from this one. Start it, or check the connection."
+                ),
+            ),
+            (Role::Passive, Replica::Absent) => (
+                Condition::PeerMissing,
+                format!(
+                    "The peer{at} is not known to be active, and this broker has not taken over. Start the peer, or check the \
+                     connection; the log says what this broker waits for."
+                ),
+            ),
+            (Role::Active | Role::Passive, Replica::Synchronizing) => (
+                Condition::ReplicaSynchronizing,
+                "The replica is catching up, and cannot take over yet.".to_owned(),
+            ),
+        };
+        Some(condition.fault(Severity::Degraded, text))
+    }
+
+    fn arbiter_fault(&self) -> Option<Fault> {
+        let arbiter = self.arbiter.filter(|it| it.is_reachable == Some(false))?;
+        let text = format!(
+            "The arbiter ({}) does not answer, so the pair cannot fail over. Check it and the connection to it.",
+            arbiter.kind
+        );
+        Some(Condition::ArbiterUnreachable.fault(Severity::Degraded, text))
+    }
+}
