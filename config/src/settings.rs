@@ -15,8 +15,10 @@ use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAd
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
 use crate::broker::lock_coordinators::{self, LockCoordinator};
 use crate::broker::lock_service::LockContext;
+use crate::broker::management::Reported;
 use crate::broker::network_check::NetworkCheck;
 use crate::broker::paging::{self, Limits};
+use crate::broker::plugins::BrokerPlugins;
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
     address_settings, cluster_connections, diverts, ha_policy, lone_pair, network_check, plugins,
@@ -87,6 +89,8 @@ pub struct Settings {
     pub audit: Audit,
     /// Per-method authorization for management, if enabled.
     pub message_rbac: Option<MessageRbac>,
+    pub(crate) plugins: BrokerPlugins,
+    pub(crate) reported: Reported,
     effective: Vec<Effective>,
 }
 
@@ -112,7 +116,7 @@ pub(crate) fn read(
     findings: &mut Findings,
 ) -> Settings {
     let codec = Codec::read(core, variables, findings);
-    plugins::check(core, findings);
+    let plugins = plugins::read(core, findings);
     let mut reader = Reader::new(Some(core), "", findings);
     let name = reader.text("name", "localhost");
     let persistence_enabled = reader.bool("persistence-enabled", true);
@@ -148,6 +152,7 @@ pub(crate) fn read(
         lock_coordinators: lock_coordinators::read(core, &acceptors, context, findings),
         acceptors,
         cluster,
+        reported: Reported::read(core, &connectors, findings),
         connectors: connectors.into_links(),
         ha_policy,
         diverts: diverts::read(core, &addresses, findings),
@@ -168,6 +173,7 @@ pub(crate) fn read(
         management: core::management(core, findings),
         audit: Audit::default(),
         message_rbac: core::message_rbac(core, findings),
+        plugins,
         effective: Vec::new(),
     }
 }

@@ -84,6 +84,14 @@ pub fn date(wall: u64) -> String {
     let seconds = wall / 1_000;
     let days = seconds / 86_400;
     let weekday = DAYS[usize::try_from(days % 7).unwrap_or(0)];
+    let (year, month, day) = calendar_day(days);
+    let month = MONTHS[usize::try_from(month - 1).unwrap_or(0)];
+    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
+    format!("{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}")
+}
+
+/// The year, the month (from 1) and the day of the month of a day since 1970.
+pub fn calendar_day(days: u64) -> (u64, u64, u64) {
     // Years begin in March here, so that the day of a leap year is the last of its year.
     let shifted = days + 719_468;
     let (era, of_era) = (shifted / 146_097, shifted % 146_097);
@@ -92,9 +100,7 @@ pub fn date(wall: u64) -> String {
     let month = (5 * of_year + 2) / 153;
     let day = of_year - (153 * month + 2) / 5 + 1;
     let year = era * 400 + year + u64::from(month >= 10);
-    let month = MONTHS[usize::try_from((month + 2) % 12).unwrap_or(0)];
-    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}")
+    (year, (month + 2) % 12 + 1, day)
 }
 
 #[cfg(test)]

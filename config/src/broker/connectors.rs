@@ -95,6 +95,11 @@ impl Connectors {
         connectors
     }
 
+    /// The usable connectors, in the order of the file.
+    pub fn usable(&self) -> &[Connector] {
+        &self.all
+    }
+
     /// The transport settings of all usable connectors.
     pub fn into_links(self) -> Vec<Link> {
         self.links

@@ -4,18 +4,87 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hind_model::ha::connector::Connector;
 use hind_model::ha::policy::{Arbiter, HaPolicy, ReplicationRole, SharedStoreRole};
 use hind_model::json::Json;
 use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts};
 
 use crate::broker::acceptors::Acceptor;
+use crate::broker::connectors::Connectors;
 use crate::broker::lock_coordinators::LockCoordinator;
+use crate::error::Findings;
 use crate::settings::Settings;
+use crate::value;
+use crate::xml::Element;
+use crate::xml::reader::Reader;
+
+/// The JVM's settings, which have no effect and which management still reports: getter, element and default.
+const OF_THE_JVM: [(&str, &str, i64); 3] = [
+    ("getThreadPoolMaxSize", "thread-pool-max-size", 30),
+    (
+        "getScheduledThreadPoolMaxSize",
+        "scheduled-thread-pool-max-size",
+        5,
+    ),
+    (
+        "getMessageExpiryThreadPriority",
+        "message-expiry-thread-priority",
+        3,
+    ),
+];
+
+/// The settings that only management needs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Reported {
+    counters_enabled: bool,
+    sample_period: Duration,
+    max_day_history: u32,
+    /// The values of [`OF_THE_JVM`].
+    of_the_jvm: [i64; 3],
+    async_connection_execution: bool,
+    connectors: Vec<Connector>,
+}
+
+impl Reported {
+    pub fn read(core: &Element, connectors: &Connectors, findings: &mut Findings) -> Self {
+        let mut reader = Reader::new(Some(core), "", findings);
+        let written = |name| core.child(name).map(|it| it.text.as_str());
+        Self {
+            counters_enabled: reader.bool("message-counter-enabled", false),
+            sample_period: reader.millis("message-counter-sample-period", Duration::from_secs(10)),
+            max_day_history: reader.number("message-counter-max-day-history", 10),
+            of_the_jvm: OF_THE_JVM.map(|(_, name, default)| {
+                written(name).and_then(value::integer).unwrap_or(default)
+            }),
+            async_connection_execution: written("async-connection-execution-enabled")
+                .and_then(|text| value::boolean(text, false))
+                .unwrap_or(true),
+            connectors: connectors.usable().to_vec(),
+        }
+    }
+
+    fn attributes(&self) -> impl Iterator<Item = (&'static str, Json)> {
+        let connectors = self.connectors.iter().map(Connector::to_json);
+        let of_the_jvm = OF_THE_JVM.into_iter().zip(self.of_the_jvm);
+        [
+            ("isMessageCounterEnabled", self.counters_enabled.into()),
+            ("getMessageCounterSamplePeriod", millis(self.sample_period)),
+            ("getMessageCounterMaxDayCount", self.max_day_history.into()),
+            (
+                "isAsyncConnectionExecutionEnabled",
+                self.async_connection_execution.into(),
+            ),
+            ("getConnectors", Json::List(connectors.collect())),
+        ]
+        .into_iter()
+        .chain(of_the_jvm.map(|((getter, ..), value)| (getter, Json::Number(value))))
+    }
+}
 
 impl Settings {
     /// The configuration for management. The host fills in the version.
     pub(crate) fn facts(&self) -> BrokerFacts {
-        BrokerFacts {
+        let mut facts = BrokerFacts {
             address: self.management.requests.as_str().into(),
             notification_address: self.management.notifications.as_str().into(),
             name: self.name.as_str().into(),
@@ -24,7 +93,9 @@ impl Settings {
             acceptors: self.acceptors.iter().map(acceptor).collect(),
             locks: self.lock_coordinators.iter().map(lock).collect(),
             configuration: self.shown(),
-        }
+        };
+        facts.set_plugins(self.plugins.options);
+        facts
     }
 
     fn shown(&self) -> BTreeMap<String, Json> {
@@ -105,9 +176,9 @@ impl Settings {
             ),
             ("isClustered", (!connections.is_empty()).into()),
             ("getClusterConnectionNames", connections.into()),
-            ("isMessageCounterEnabled", false.into()),
+            ("getBrokerPluginClassNames", self.plugins.classes.clone().into()),
         ];
-        let shown = shown.into_iter();
+        let shown = shown.into_iter().chain(self.reported.attributes());
         shown
             .map(|(getter, value)| (getter.to_owned(), value))
             .collect()

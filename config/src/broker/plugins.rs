@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<broker-plugins>`: Java classes, judged by name.
+//! `<broker-plugins>`: Java classes, judged by name. Artemis's logging and notification plugins are built in.
 
-use crate::error::{ConfigError, Findings, Level};
+use hind_model::settings::{PluginOption, Plugins};
+
+use crate::error::{ConfigError, Effective, Findings, Level, Origin};
+use crate::nearest::nearest;
 use crate::xml::Element;
 use crate::xml::check::shown;
 
 const PACKAGE: &str = "org.apache.activemq.artemis.core.server.plugin.impl.";
 
-/// Plugins of Artemis that only log or notify.
-const INFORMATIONAL: [&str; 2] = [
-    "LoggingActiveMQServerPlugin",
-    "NotificationActiveMQServerPlugin",
-];
+const LOGGING: &str = "LoggingActiveMQServerPlugin";
+const NOTIFICATION: &str = "NotificationActiveMQServerPlugin";
+/// Turns on all options of [`LOGGING`].
+const LOG_ALL: &str = "LOG_ALL_EVENTS";
 
 /// Plugins of Artemis that enforce something, with what would be lost.
 const ENFORCING: [(&str, &str); 2] = [
@@ -25,8 +27,16 @@ const ENFORCING: [(&str, &str); 2] = [
     ),
 ];
 
-/// Warns of plugins that only log or notify, and refuses all others.
-pub(crate) fn check(core: &Element, findings: &mut Findings) {
+/// The built-in plugins that the configuration names.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct BrokerPlugins {
+    pub classes: Vec<String>,
+    pub options: Plugins,
+}
+
+/// Reads the plugins that log or notify, and refuses all others.
+pub(crate) fn read(core: &Element, findings: &mut Findings) -> BrokerPlugins {
+    let (mut classes, mut options) = (Vec::new(), Vec::new());
     for plugin in core
         .all("broker-plugins")
         .flat_map(|all| all.all("broker-plugin"))
@@ -35,9 +45,11 @@ pub(crate) fn check(core: &Element, findings: &mut Findings) {
             continue;
         };
         let short = class.value.strip_prefix(PACKAGE).unwrap_or(&class.value);
-        if INFORMATIONAL.contains(&short) {
-            let text = format!("the plugin {short} is not supported yet and has no effect");
-            findings.note(Level::Warn, &class.position, "broker-plugin", text);
+        if short == LOGGING || short == NOTIFICATION {
+            classes.push(format!("{PACKAGE}{short}"));
+            for property in plugin.all("property") {
+                options.extend(options_of(short, property, findings));
+            }
             continue;
         }
         let enforced = ENFORCING.iter().find(|(name, _)| *name == short);
@@ -54,4 +66,38 @@ pub(crate) fn check(core: &Element, findings: &mut Findings) {
         };
         findings.error(ConfigError::new(&class.position, "class-name", problem));
     }
+    let options = options.into_iter().collect();
+    BrokerPlugins { classes, options }
+}
+
+/// The options that one property of a built-in plugin turns on.
+fn options_of(plugin: &str, property: &Element, findings: &mut Findings) -> Vec<PluginOption> {
+    let (Some(key), Some(value)) = (property.attribute("key"), property.attribute("value")) else {
+        return Vec::new();
+    };
+    let known: &[_] = match plugin {
+        LOGGING => &PluginOption::LOGGING,
+        _ => &PluginOption::NOTIFICATION,
+    };
+    let is_all = plugin == LOGGING && key.value == LOG_ALL;
+    let named = known
+        .iter()
+        .filter(|(name, _)| is_all || *name == key.value);
+    let named: Vec<PluginOption> = named.map(|(_, option)| *option).collect();
+    if named.is_empty() {
+        let near = nearest(&key.value, known.iter().map(|(name, _)| *name));
+        let meant = near.map_or(String::new(), |near| format!(": did you mean {near}?"));
+        let name = shown(&key.value);
+        let text =
+            format!("the plugin {plugin} has no property {name}, so it has no effect{meant}");
+        findings.note(Level::Warn, &key.position, "property", text);
+        return named;
+    }
+    let is_on = value.value.eq_ignore_ascii_case("true");
+    findings.effective.push(Effective {
+        name: format!("broker-plugins[{plugin}]/{}", key.value),
+        value: is_on.to_string(),
+        origin: Origin::Written(value.position.clone()),
+    });
+    if is_on { named } else { Vec::new() }
 }

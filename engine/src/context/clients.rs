@@ -17,6 +17,13 @@ use crate::session::Session;
 /// The maximum number of denied permissions that one turn reports.
 const DENIED_MAX: usize = 1_000;
 
+/// How many security checks of one kind have succeeded and failed. Both stay 0 while security is disabled.
+#[derive(Debug, Default)]
+pub(crate) struct Checks {
+    pub succeeded: u64,
+    pub failed: u64,
+}
+
 impl Context {
     pub(crate) fn user_of(&self, from: ConnectionId, session: SessionId) -> Arc<str> {
         let session = self
@@ -86,6 +93,9 @@ impl Context {
         if result.is_err() {
             let user = session.identity.user.clone();
             self.note_denied(user, permission, name);
+            self.authorizations.failed += 1;
+        } else {
+            self.authorizations.succeeded += u64::from(self.settings.security_enabled);
         }
         result
     }
@@ -121,6 +131,12 @@ impl Context {
                 Some((*id, queue, &**queue.consumers.get(&(client, *id))?))
             });
         all.filter(move |(_, _, consumer)| consumer.session == session)
+    }
+
+    /// The number of sessions that have cached a permission.
+    pub(crate) fn cached_grants(&self) -> usize {
+        let sessions = self.clients.values().flat_map(|of| of.sessions.values());
+        sessions.filter(|session| session.has_grant()).count()
     }
 
     /// Clears the permissions that sessions have cached.

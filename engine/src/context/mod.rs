@@ -28,6 +28,7 @@ use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::Record;
 use crate::turn::Turn;
+use clients::Checks;
 use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
@@ -56,6 +57,10 @@ pub(crate) struct Context {
     pub expired: VecDeque<(QueueId, MessageId)>,
     /// Denied permissions that are still to be notified: user, permission and address.
     pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
+    /// Logins: each session that opens, and each rejected client.
+    pub authentications: Checks,
+    /// Permission checks.
+    pub authorizations: Checks,
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
     pub transacted: BTreeMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// Settlements and rollbacks that continue in later turns.
@@ -83,6 +88,8 @@ impl Context {
             to_depage: BTreeSet::new(),
             expired: VecDeque::new(),
             denied: Vec::new(),
+            authentications: Checks::default(),
+            authorizations: Checks::default(),
             transacted: BTreeMap::new(),
             settlements: VecDeque::new(),
             waiting: BTreeMap::new(),

@@ -35,6 +35,7 @@ impl Engine {
 
     /// Reports that no login module authenticated a client, for the audit log and notifications.
     pub fn login_failed(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
+        self.router.cx.authentications.failed += 1;
         self.router.notify_of_failed_login(client, user, turn);
     }
 

@@ -33,6 +33,8 @@ impl Engine {
         if let Some(client) = self.router.cx.clients.get_mut(from) {
             client.sessions.insert(id, Box::new(session));
             self.management.count_session();
+            let cx = &mut self.router.cx;
+            cx.authentications.succeeded += u64::from(cx.settings.security_enabled);
         }
         self.router
             .flow

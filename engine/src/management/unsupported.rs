@@ -29,11 +29,8 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("resetMessageCounter", COUNTERS),
     ("createBridge", CLUSTER),
     ("destroyBridge", CLUSTER),
-    ("addConnector", CLUSTER),
-    ("removeConnector", CLUSTER),
     ("freezeReplication", REPLICATION),
     ("scaleDown", CLUSTER),
-    ("listBrokerConnections", CLUSTER),
     ("startBrokerConnection", CLUSTER),
     ("stopBrokerConnection", CLUSTER),
     ("startEmbeddedWebServer", WEB),
@@ -63,11 +60,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     (
         "listPreparedTransactionDetailsAsHTML",
         "use listPreparedTransactionDetailsAsJSON",
-    ),
-    ("listProducersInfoAsJSON", "use listProducers"),
-    (
-        "rebuildPageCounters",
-        "page counters are always exact and need no rebuild",
     ),
     // An operation of `AcceptorControl`.
     (

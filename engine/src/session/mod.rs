@@ -121,6 +121,11 @@ impl Session {
         }
     }
 
+    /// Whether a permission is cached.
+    pub(crate) fn has_grant(&self) -> bool {
+        self.granted.is_some()
+    }
+
     /// Clears the cached permission.
     pub(crate) fn forget_grant(&mut self) {
         self.granted = None;

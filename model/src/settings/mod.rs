@@ -9,6 +9,7 @@ mod engine;
 mod facts;
 mod journal;
 pub mod matches;
+mod plugins;
 mod uuid_namespace;
 
 pub use audit::{Audit, AuditLogger};
@@ -19,3 +20,4 @@ pub use engine::{EngineSettings, Limits};
 pub use facts::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 pub use journal::JournalSettings;
 pub use matches::Matches;
+pub use plugins::{PluginOption, Plugins};

@@ -6,6 +6,7 @@ use std::time::Duration;
 use hind_model::json::Json;
 use hind_model::time::format_uptime;
 
+use super::connectors;
 use crate::management::acceptor;
 use crate::management::facts::Backup;
 use crate::management::operation::{Attribute, Look};
@@ -41,10 +42,24 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         let names = addresses.map(|address| &address.record.name);
         names.collect::<Vec<_>>().into()
     }),
+    get("getAuthenticationFailureCount", |of| {
+        of.cx.authentications.failed.into()
+    }),
+    get("getAuthenticationSuccessCount", |of| {
+        of.cx.authentications.succeeded.into()
+    }),
+    get("getAuthorizationCacheSize", |of| {
+        of.cx.cached_grants().into()
+    }),
+    get("getAuthorizationFailureCount", |of| {
+        of.cx.authorizations.failed.into()
+    }),
+    get("getAuthorizationSuccessCount", |of| {
+        of.cx.authorizations.succeeded.into()
+    }),
     get("isBackup", |_| false.into()),
     // Hind has no bridges, mirrors, web server or Java extensions.
     get("getBridgeNames", |_| Json::List(Vec::new())),
-    get("getBrokerPluginClassNames", |_| Json::List(Vec::new())),
     get("getConnectorServices", |_| Json::List(Vec::new())),
     get("getIncomingInterceptorClassNames", |_| {
         Json::List(Vec::new())
@@ -55,6 +70,8 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("isEmbeddedWebServerStarted", |_| false.into()),
     get("getPendingMirrorAcks", |_| 0.into()),
     get("getConnectionCount", |of| of.cx.client_count().into()),
+    get("getConnectors", |of| Json::List(connectors::all(of.cx))),
+    get("getConnectorsAsJSON", |of| connectors::as_json(of.cx)),
     get("getCurrentTimeMillis", |of| of.now.wall.into()),
     get("getDiskStoreUsage", |of| {
         let (total, free) = of.management.disk;

@@ -12,7 +12,7 @@ use crate::management::Close;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::clients::{
-    ALL, Connections, ConsumerRow, connection_rows, consumer_rows, session_rows,
+    ALL, Connections, ConsumerRow, ProducerRow, connection_rows, consumer_rows, session_rows,
 };
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow,
@@ -70,6 +70,9 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("listAllConsumersAsJSON", &[], |call, (), _| {
         call.list_all(ConsumerRow::to_json)
+    }),
+    operation("listProducersInfoAsJSON", &[], |call, (), _| {
+        call.list_all(producer)
     }),
     operation("closeConnectionWithID", &[Text], |call, (), with| {
         let id = with.text(0).unwrap_or_default();
@@ -142,6 +145,17 @@ fn session(of: &SessionRow) -> Json {
     let metadata = Json::object(metadata.map(|(key, value)| (&**key, value.into())));
     let metadata = (!of.metadata.is_empty()).then_some(("metadata", metadata));
     Json::object(members.into_iter().chain(metadata))
+}
+
+fn producer(of: &ProducerRow) -> Json {
+    Json::object([
+        ("id", of.id.as_str().into()),
+        ("name", of.name.as_deref().unwrap_or_default().into()),
+        ("connectionID", of.session.connection.id.to_string().into()),
+        ("sessionID", of.session.name().into()),
+        ("creationTime", of.since.to_string().into()),
+        ("destination", (&of.address).into()),
+    ])
 }
 
 impl Call<'_, '_> {

@@ -4,6 +4,7 @@
 mod addresses;
 mod attributes;
 mod clients;
+mod connectors;
 mod diverts;
 mod locks;
 mod node;
@@ -21,6 +22,7 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     addresses::OPERATIONS,
     queues::OPERATIONS,
     clients::OPERATIONS,
+    connectors::OPERATIONS,
     node::OPERATIONS,
     transactions::OPERATIONS,
     settings::OPERATIONS,

@@ -25,6 +25,10 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         management.node_requests.push(NodeRequest::FailOver);
         Ok(Json::Null)
     }),
+    // Hind has no broker connections.
+    operation("listBrokerConnections", &[], |_, (), _| Ok("[]".into())),
+    // Page counters are always exact.
+    operation("rebuildPageCounters", &[], |_, (), _| Ok(Json::Null)),
     operation("listDivertNames", &[], |call, (), _| {
         let diverts = call.router.diverts().iter();
         let names = diverts.map(|divert| &divert.deployment.name);

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's operations on connectors. An added connector survives a restart, and hides a configured one of its name.
+
+use hind_model::ha::connector::Connector;
+use hind_model::json::Json;
+
+use super::operation;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::management::operation::Operation;
+use crate::management::operation::Type::Text;
+use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::storage::record::SettingKind;
+
+/// A connector is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
+const KIND: SettingKind = SettingKind::Security;
+/// What precedes a connector's name in its record.
+const PREFIX: &str = "\0connector\0";
+
+const DEFAULT_PORT: u16 = 61616;
+/// The maximum length of a name and of a URL.
+const BYTES_MAX: usize = 4_096;
+
+pub(super) const OPERATIONS: &[Operation<()>] = &[
+    operation("addConnector", &[Text, Text], |call, (), with| {
+        let (name, url) = (with.name(0)?, with.name(1)?);
+        if name.len().max(url.len()) > BYTES_MAX || parse(&name, &url).is_none() {
+            return Err(Failure::new(format!(
+                "Cannot add the connector: expected tcp://HOST:PORT?NAME=VALUE;…, and at most {BYTES_MAX} bytes in name and URL"
+            )));
+        }
+        let (name, text) = (format!("{PREFIX}{name}"), Json::from(&url).to_string());
+        store_setting(call.router, call.from, (KIND, &name), text, call.turn)?;
+        Ok(Json::Null)
+    }),
+    operation("removeConnector", &[Text], |call, (), with| {
+        let name = with.name(0)?;
+        let stored = format!("{PREFIX}{name}");
+        let was_added = remove_setting(call.router, call.from, (KIND, &stored), call.turn);
+        if !was_added && configured(&call.router.cx).any(|it| name_of(it) == &*name) {
+            return Err(Failure::new(format!(
+                "Cannot remove the connector {name}: it is defined in broker.xml; remove it there"
+            )));
+        }
+        Ok(Json::Null)
+    }),
+];
+
+/// All connectors, each as a list of name, factory class and parameters.
+pub(super) fn all(cx: &Context) -> Vec<Json> {
+    let added = cx.state.made.of(KIND).filter_map(|record| {
+        let name = record.name.strip_prefix(PREFIX)?;
+        let url = Json::parse(&record.text).ok()?;
+        Some(parse(name, url.as_text()?)?.to_json())
+    });
+    let added: Vec<Json> = added.collect();
+    let is_shown = |it: &&Json| added.iter().all(|other| name_of(other) != name_of(it));
+    let mut all: Vec<Json> = configured(cx).filter(is_shown).cloned().collect();
+    all.extend(added);
+    all
+}
+
+/// [`all`] as the text of an array of objects.
+pub(super) fn as_json(cx: &Context) -> Json {
+    let objects = all(cx).into_iter().map(|connector| {
+        let part = |place| connector.at(place).cloned().unwrap_or(Json::Null);
+        Json::object([
+            ("name", part(0)),
+            ("factoryClassName", part(1)),
+            ("params", part(2)),
+            ("extraProps", Json::object([])),
+        ])
+    });
+    Json::List(objects.collect()).to_string().into()
+}
+
+fn configured(cx: &Context) -> impl Iterator<Item = &Json> {
+    match cx.settings.management.configuration.get("getConnectors") {
+        Some(Json::List(connectors)) => connectors.iter(),
+        _ => [].iter(),
+    }
+}
+
+fn name_of(connector: &Json) -> &str {
+    connector.at(0).and_then(Json::as_text).unwrap_or_default()
+}
+
+/// Parses `tcp://HOST[:PORT][?NAME=VALUE;…]`.
+fn parse(name: &str, url: &str) -> Option<Connector> {
+    let rest = url.trim().strip_prefix("tcp://")?;
+    let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
+    let address = address.trim_end_matches('/');
+    let (host, port) = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => (host, port.parse().ok()?),
+        _ => (address, DEFAULT_PORT),
+    };
+    let host = host.trim_start_matches('[').trim_end_matches(']');
+    let is_of_host = |letter: char| letter.is_alphanumeric() || ".-_:%".contains(letter);
+    if host.is_empty() || !host.chars().all(is_of_host) || port == 0 {
+        return None;
+    }
+    let pairs = query.split([';', '&']).filter(|pair| !pair.is_empty());
+    let pairs = pairs.map(|pair| {
+        let (name, value) = pair.split_once('=')?;
+        Some((name.to_owned(), value.to_owned()))
+    });
+    Some(Connector {
+        name: name.to_owned(),
+        host: host.to_owned(),
+        port,
+        parameters: pairs.collect::<Option<_>>()?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_gives_host_port_and_parameters() {
+        let parsed = |url| parse("c", url).map(|it| (it.host, it.port, it.parameters.len()));
+        assert_eq!(parsed("tcp://a:1?x=1;y=2&z="), Some(("a".into(), 1, 3)));
+        assert_eq!(parsed("tcp://a/"), Some(("a".into(), DEFAULT_PORT, 0)));
+        assert_eq!(parsed("tcp://[::1]:2"), Some(("::1".into(), 2, 0)));
+        assert_eq!(parsed("tcp://[::1]"), Some(("::1".into(), DEFAULT_PORT, 0)));
+        for url in [
+            "",
+            "vm://0",
+            "tcp://",
+            "tcp://a:0",
+            "tcp://a:70000",
+            "tcp://u:p@a:1",
+            "tcp://a:1?x",
+        ] {
+            assert_eq!(parsed(url), None, "{url}");
+        }
+    }
+}
