@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod broker;
+pub mod console;
 pub mod status;
 
 /// A request with its whole body.
