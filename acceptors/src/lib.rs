@@ -19,6 +19,7 @@ mod compat;
 pub mod connection;
 pub mod connector;
 pub mod disk;
+pub mod http;
 pub mod logging;
 pub mod network_check;
 pub mod options;

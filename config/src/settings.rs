@@ -91,6 +91,7 @@ pub struct Settings {
     pub message_rbac: Option<MessageRbac>,
     pub(crate) plugins: BrokerPlugins,
     pub(crate) reported: Reported,
+    pub(crate) rbac: MessageRbac,
     effective: Vec<Effective>,
 }
 
@@ -144,6 +145,7 @@ pub(crate) fn read(
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
     let addresses = addresses::read(core, findings);
+    let (rbac, is_for_messages) = core::rbac(core, findings);
     Settings {
         position: core.position.clone(),
         name,
@@ -172,8 +174,9 @@ pub(crate) fn read(
         network_check,
         management: core::management(core, findings),
         audit: Audit::default(),
-        message_rbac: core::message_rbac(core, findings),
         plugins,
+        message_rbac: is_for_messages.then(|| rbac.clone()),
+        rbac,
         effective: Vec::new(),
     }
 }

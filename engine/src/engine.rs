@@ -8,6 +8,7 @@ mod deferred;
 mod disk;
 mod dispatch;
 mod jobs;
+mod query;
 mod reload;
 mod scan;
 mod send;

@@ -14,6 +14,7 @@ use hind_model::topology::Member;
 
 use crate::arbiter::Answer;
 use crate::peer::{LinkId, PeerEvent};
+use crate::query::QueryRequest;
 use crate::shared_store::StoreEvent;
 
 /// One input of a turn.
@@ -56,6 +57,8 @@ pub enum Input {
     Configuration(Box<Reloadable>),
     /// An operator's request.
     Operator(Operation),
+    /// A management query. [`Node::take_answers`](crate::Node::take_answers) has its answer after this turn or a later one.
+    Query(Box<QueryRequest>),
     /// A deadline may have passed.
     Time,
 }

@@ -19,6 +19,7 @@ pub mod members;
 pub mod node;
 pub mod pair;
 pub mod peer;
+pub mod query;
 pub mod quorum;
 pub mod replication;
 pub mod shared_store;

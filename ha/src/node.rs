@@ -21,6 +21,7 @@ use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
 use crate::pair::{Pair, Progress, Role};
+use crate::query::Queries;
 use crate::replication::Replication;
 use crate::shared_store::Store;
 
@@ -60,6 +61,7 @@ pub struct Node {
     pub(crate) startup: Startup,
     pub(crate) checkpoint: Checkpoint,
     pub(crate) scrub: Scrub,
+    pub(crate) queries: Queries,
     /// The engine's budget in each turn, in units of [`work`].
     pub(crate) work_budget: u64,
 }
@@ -97,6 +99,7 @@ impl Node {
             startup: Startup::default(),
             checkpoint: Checkpoint::default(),
             scrub: Scrub::default(),
+            queries: Queries::default(),
             work_budget: work::BUDGET,
             settings,
             seed,
@@ -140,12 +143,14 @@ impl Node {
             self.step(now, input, effects);
         }
         self.advance_repairs(now, effects);
+        self.begin_queries(now, effects);
         self.finish(now, effects);
         let requests = self.engine.take_node_requests();
         if !requests.is_empty() {
             self.run_requests(requests, now, effects);
             self.finish(now, effects);
         }
+        self.end_queries();
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
     }
@@ -203,6 +208,7 @@ impl Node {
                 self.decide(now, effects, |pair, view| pair.propose(voters, view));
             }
             Input::Member(member) => self.on_member(member, effects),
+            Input::Query(request) => self.queries.waiting.push_back(*request),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
             Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
             Input::Connected(_)
@@ -280,6 +286,7 @@ impl Node {
         let all = [
             engine,
             following,
+            (!self.queries.waiting.is_empty()).then_some(now.monotonic),
             pair,
             repair,
             self.checkpoint.due,
@@ -368,6 +375,7 @@ impl Node {
             matches!(self.activation, Stage::Idle | Stage::Ended),
             "`Input::Start` comes once"
         );
+        self.queries.since = now.wall;
         if self.store.is_some() {
             self.await_lock(effects);
         } else if self.settings.journal.persistence {
@@ -409,6 +417,7 @@ impl Node {
             | Input::Voters(_)
             | Input::Member(_)
             | Input::Lock(..)
+            | Input::Query(_)
             | Input::Reached(..)
             | Input::Store(_) => {
                 unreachable!("`step` handles the inputs that are not the engine's")

@@ -6,5 +6,6 @@ pub mod deferred;
 mod inbox;
 pub mod mailbox;
 pub mod peer_queue;
+mod queries;
 mod timer;
 pub mod turn;

@@ -14,12 +14,15 @@ use std::task::Waker;
 use std::time::Duration;
 
 use hind_engine::management::facts::ConnectionFacts;
+use hind_engine::management::query::Answered;
 use hind_engine::storage::request::Completion;
 use hind_ha::Node;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
+use hind_ha::query::QueryRequest;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
+use hind_model::management::{Answer, Caller, Fault, Query};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 use parking_lot::Mutex;
@@ -31,6 +34,7 @@ use super::deferred::DeferredQueue;
 use super::inbox::{Entry, Inbox};
 use super::mailbox::Mailbox;
 use super::peer_queue::PeerQueue;
+use super::queries::{CloseOnDrop, Queries};
 use super::timer::Timer;
 use crate::disk::group_commit::{DiskQueue, FollowUp};
 use crate::disk::volatile::VolatileDisk;
@@ -57,6 +61,8 @@ pub trait NodeInterface: Send {
     }
     /// Reports each connection that is no longer to be read from (true), or is to be read from again.
     fn take_throttles(&mut self, _report: &mut dyn FnMut(ConnectionId, bool)) {}
+    /// Reports each answer to an [`Input::Query`].
+    fn take_answers(&mut self, _report: &mut dyn FnMut(Answered)) {}
     /// An estimate of the memory in use, in bytes.
     fn footprint(&self) -> u64 {
         0
@@ -86,6 +92,10 @@ impl NodeInterface for Node {
 
     fn take_throttles(&mut self, report: &mut dyn FnMut(ConnectionId, bool)) {
         Node::take_throttles(self).for_each(|(id, is_throttled)| report(id, is_throttled));
+    }
+
+    fn take_answers(&mut self, report: &mut dyn FnMut(Answered)) {
+        Node::take_answers(self).for_each(report);
     }
 
     fn footprint(&self) -> u64 {
@@ -128,6 +138,7 @@ pub struct Turn {
     deferred: Arc<dyn DeferredQueue>,
     backlog: Arc<Backlog>,
     peers: Arc<PeerQueue>,
+    queries: Queries,
     timer: Timer,
     /// Wakes the task that runs the turns which a worker has left.
     resume: Notify,
@@ -188,6 +199,7 @@ impl Turn {
             deferred,
             backlog,
             peers,
+            queries: Queries::default(),
             timer: Timer::default(),
             resume: Notify::new(),
             idle_flush: Notify::new(),
@@ -214,6 +226,23 @@ impl Turn {
     pub fn leave_to_worker(&self, inputs: impl IntoIterator<Item = Input>) {
         self.put(inputs.into_iter().map(Entry::Input));
         self.resume.notify_one();
+    }
+
+    /// Passes a management query to the node and waits for the answer. The turn is left to a worker thread. Dropping the
+    /// future does not cancel an operation that the node has received.
+    ///
+    /// # Errors
+    /// The query has failed, or the node has stopped.
+    pub async fn query(&self, caller: Caller, query: Query) -> Result<Answer, Fault> {
+        let submit = |ticket| {
+            let request = QueryRequest {
+                ticket,
+                caller,
+                query,
+            };
+            self.leave_to_worker([Input::Query(Box::new(request))]);
+        };
+        self.queries.ask(submit).await
     }
 
     /// Registers a connection; its events go to `mailbox`.
@@ -297,6 +326,7 @@ impl Turn {
             SPARE_WAKERS.set(woken);
             if outcome.is_err() {
                 self.broken.store(true, Ordering::Release);
+                self.queries.close();
                 self.deferred.node_panicked();
             }
         }
@@ -388,6 +418,8 @@ impl Turn {
                 .woken
                 .extend(mailbox.and_then(|it| it.throttle(is_throttled)));
         });
+        let mut report = |(ticket, answer): Answered| self.queries.answer(ticket, answer);
+        locked.node.take_answers(&mut report);
         let deferred = !effects.doors.is_empty()
             || !effects.notices.is_empty()
             || !effects.turnings.is_empty()
@@ -443,6 +475,8 @@ impl Turn {
     /// Submits [`Input::Time`] at the node's deadlines, runs the turns that workers have left, and does idle flushes. Never
     /// ends.
     pub async fn keep_time(&self) {
+        // Without this task, no worker runs the turns that queries ask for.
+        let _close = CloseOnDrop(&self.queries);
         loop {
             let deadline = self.timer.arm();
             tokio::select! {

@@ -193,6 +193,7 @@ impl ToyNode {
             | Input::Voters(_)
             | Input::Member(_)
             | Input::Lock(..)
+            | Input::Query(_)
             | Input::Reached(..)
             | Input::Store(_)
             | Input::DiskSpace(_)

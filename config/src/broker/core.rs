@@ -144,18 +144,17 @@ pub(crate) fn management(core: &Element, findings: &mut Findings) -> ManagementA
     }
 }
 
-/// Reads per-method authorization for management. Only a pattern that lists prefixes of method names is supported.
-pub(crate) fn message_rbac(core: &Element, findings: &mut Findings) -> Option<MessageRbac> {
+/// Reads per-method authorization for management, and whether it applies to messages. Only a pattern that lists prefixes of
+/// method names is supported. With another one, every method needs `edit`.
+pub(crate) fn rbac(core: &Element, findings: &mut Findings) -> (MessageRbac, bool) {
     const PATTERN: &str = "view-permission-method-match-pattern";
     let mut reader = Reader::new(Some(core), "", findings);
-    let wanted = reader.bool("management-message-rbac", false);
+    let for_messages = reader.bool("management-message-rbac", false);
     let prefix = reader.text("management-rbac-prefix", MessageRbac::PREFIX);
     let default = format!("^({}).*$", MessageRbac::VIEW.join("|"));
     let pattern = reader.text(PATTERN, &default);
-    if !wanted {
-        return None;
-    }
-    let Some(view) = method_prefixes(&pattern) else {
+    let view = method_prefixes(&pattern);
+    if view.is_none() && for_messages {
         let written = reader.written(PATTERN);
         let position = written.map_or(&core.position, |(_, position)| position);
         let problem = format!(
@@ -163,12 +162,12 @@ pub(crate) fn message_rbac(core: &Element, findings: &mut Findings) -> Option<Me
         );
         let error = ConfigError::new(position, PATTERN, problem);
         findings.error(error.expected(&default));
-        return None;
-    };
-    Some(MessageRbac {
+    }
+    let rbac = MessageRbac {
         prefix: prefix.as_str().into(),
-        view,
-    })
+        view: view.unwrap_or_default(),
+    };
+    (rbac, for_messages)
 }
 
 /// The words of `^(get|is).*$`.

@@ -90,6 +90,7 @@ impl Settings {
             name: self.name.as_str().into(),
             version: "".into(),
             message_rbac: self.message_rbac.clone(),
+            rbac: self.rbac.clone(),
             acceptors: self.acceptors.iter().map(acceptor).collect(),
             locks: self.lock_coordinators.iter().map(lock).collect(),
             configuration: self.shown(),

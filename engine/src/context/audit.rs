@@ -35,6 +35,9 @@ impl Context {
 
     /// The current identity of a connection, as `user(role,role)@host:port`.
     fn caller_of(&self, client: ConnectionId) -> String {
+        if let Some(query) = self.callers.get(client) {
+            return caller(Some(&query.identity), Some(&query.remote.to_string()));
+        }
         let client = self.clients.get(client);
         let session = client.and_then(|client| client.sessions.values().next());
         let remote = client.map(|client| client.facts.remote());

@@ -51,7 +51,7 @@ impl Context {
     }
 
     /// Records a denied permission, to be audited and notified at the end of the turn.
-    fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
+    pub(crate) fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
         let is_reported = self.settings.audit.base || self.notification_address().is_some();
         if self.denied.len() < DENIED_MAX && is_reported {
             let address = split_fqqn(name).0.into();

@@ -3,6 +3,7 @@
 
 mod audit;
 pub(crate) mod audit_messages;
+pub(crate) mod callers;
 mod clients;
 mod memory;
 mod schedule;
@@ -28,6 +29,7 @@ use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::Record;
 use crate::turn::Turn;
+use callers::Callers;
 use clients::Checks;
 use unfinished::{Settlements, Waiting};
 
@@ -42,6 +44,8 @@ pub(crate) struct Context {
     pub gate: Gate,
     /// Boxed, because the map moves its values.
     pub clients: IdMap<ConnectionId, Box<Client>>,
+    /// The callers of management queries, which have no connection.
+    pub callers: Callers,
     /// The connections whose producers are blocked.
     pub blocks: Blocks,
     pub random: Random,
@@ -80,6 +84,7 @@ impl Context {
             settings,
             gate: Gate::default(),
             clients: IdMap::default(),
+            callers: Callers::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),
             node_id: Arc::default(),

@@ -13,7 +13,7 @@ use super::Engine;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
-use crate::management::Close;
+use crate::management::{Close, Executed};
 use crate::routing::Router;
 use crate::routing::fan_out::wide_reach;
 use crate::turn::{Turn, Unit};
@@ -201,7 +201,7 @@ impl Engine {
                 .abort_upload_of(&mut self.router.cx, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
         }
-        let Some(mut executed) = self.management.execute(
+        let Some(executed) = self.management.execute(
             &mut self.router,
             &mut self.transactions,
             from,
@@ -212,6 +212,17 @@ impl Engine {
         else {
             return Ok(());
         };
+        self.conclude_management(from, session, executed, turn)
+    }
+
+    /// Closes what a management operation wants closed, and replies to it.
+    pub(super) fn conclude_management(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        mut executed: Executed,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
         for close in std::mem::take(&mut executed.closes) {
             match close {
                 Close::Consumer(key) => {

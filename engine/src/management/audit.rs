@@ -20,28 +20,53 @@ pub(crate) enum End {
     Failed,
 }
 
-/// Logs that a user calls an operation or reads an attribute.
+/// Logs that a management message calls an operation or reads an attribute.
 pub(super) fn audit_request(
     cx: &Context,
     from: ConnectionId,
     request: &Request,
     turn: &mut Turn<'_>,
 ) {
-    let on = &request.resource;
-    let (method, with) = match &request.ask {
-        Ask::Operation(method, parameters) => {
-            let parameters = Json::List(parameters.clone()).to_string();
-            (method, format!(" with parameters: {parameters}"))
-        }
-        Ask::Attribute(attribute) => (attribute, String::new()),
+    let what = || {
+        let (on, method, with) = (&request.resource, method(request), parameters(request));
+        format!("is handling a management message on target resource {on} {method}{with}")
     };
-    let what =
-        || format!("is handling a management message on target resource {on} {method}{with}");
     cx.audit(Base, 601_263, from, what, turn);
-    if let Some((number, words)) = audit_entry(method) {
-        let what = || format!("{words} on target resource: {on}{with}");
+    audit_call(cx, from, request, turn);
+}
+
+/// Logs a call under the id that Artemis has for its method, if there is one.
+pub(super) fn audit_call(cx: &Context, from: ConnectionId, request: &Request, turn: &mut Turn<'_>) {
+    if cx.settings.audit.base
+        && let Some((number, words)) = audit_entry(method(request))
+    {
+        let on = &request.resource;
+        let what = || format!("{words} on target resource: {on}{}", parameters(request));
         cx.audit(Base, number, from, what, turn);
     }
+}
+
+fn method(request: &Request) -> &str {
+    match &request.ask {
+        Ask::Operation(method, _) | Ask::Attribute(method) => method,
+    }
+}
+
+/// The parameters as the end of a line, without a password.
+fn parameters(request: &Request) -> String {
+    let Ask::Operation(method, parameters) = &request.ask else {
+        return String::new();
+    };
+    let mut parameters = parameters.clone();
+    let password = match method.as_str() {
+        "sendMessage" => parameters.get_mut(5),
+        "addUser" | "resetUser" => parameters.get_mut(1),
+        _ => None,
+    };
+    if let Some(password) = password {
+        *password = "****".into();
+    }
+    format!(" with parameters: {}", Json::List(parameters))
 }
 
 /// Logs the result of an operation.

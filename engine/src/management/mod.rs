@@ -3,7 +3,8 @@
 //!
 //! A request names a resource and one of its operations or attributes. Each kind of resource has tables of these, in the
 //! modules `broker`, `address`, `queue`, `acceptor` and `divert`. [`request`] decodes requests and encodes replies; `view` has
-//! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns.
+//! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns; [`query`] serves
+//! the web server from the same tables.
 
 mod acceptor;
 mod address;
@@ -15,6 +16,7 @@ pub mod facts;
 mod message;
 pub mod operation;
 mod pending_reply;
+pub mod query;
 mod queue;
 mod relocate;
 pub mod request;
@@ -37,6 +39,7 @@ use hind_model::topology::Topology;
 
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::callers::Concluded;
 use crate::failure::Failure;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
@@ -78,6 +81,7 @@ pub(crate) struct Management {
     /// Bulk operations that can continue, in the order of their turns.
     bulk_operations: VecDeque<Pending>,
     pending_replies: VecDeque<PendingReply>,
+    queries: query::Queries,
     /// Bulk operations that wait for a page read, by page and offset.
     awaiting_read: BTreeMap<(PageId, u64), Vec<Pending>>,
 }
@@ -219,7 +223,21 @@ impl Management {
         if router.cx.settings.audit.base || router.cx.settings.audit.resource {
             audit_request(&router.cx, from, &request, turn);
         }
-        let mut call = operation::Call {
+        let mut call = self.call(router, transactions, from, session, turn);
+        let outcome = call.answer(&request);
+        Ok(Some(call.executed(request, reply, outcome)))
+    }
+
+    /// The context for one request of a session or a query.
+    pub(crate) fn call<'a, 't>(
+        &'a mut self,
+        router: &'a mut Router,
+        transactions: &'a mut Transactions,
+        from: ConnectionId,
+        session: SessionId,
+        turn: &'a mut Turn<'t>,
+    ) -> operation::Call<'a, 't> {
+        operation::Call {
             management: self,
             router,
             transactions,
@@ -230,16 +248,7 @@ impl Management {
             list: None,
             closes: Vec::new(),
             is_truncated: false,
-        };
-        let outcome = call.answer(&request);
-        Ok(Some(Executed {
-            request: Some(request),
-            reply: reply.map(|reply| reply.truncated(call.is_truncated)),
-            outcome,
-            deferred: call.deferred,
-            list: call.list,
-            closes: call.closes,
-        }))
+        }
     }
 
     /// Replies to an executed request, or queues its bulk operation.
@@ -298,7 +307,20 @@ impl Management {
     }
 }
 
-/// Sends the outcome to the reply address, if the request named one.
+impl operation::Call<'_, '_> {
+    fn executed(self, request: Request, reply: Option<Reply>, outcome: Outcome) -> Executed {
+        Executed {
+            request: Some(request),
+            reply: reply.map(|reply| reply.truncated(self.is_truncated)),
+            outcome,
+            deferred: self.deferred,
+            list: self.list,
+            closes: self.closes,
+        }
+    }
+}
+
+/// Passes the outcome to its query, or sends it to the reply address if the request named one.
 fn send_reply(
     router: &mut Router,
     from: ConnectionId,
@@ -307,6 +329,15 @@ fn send_reply(
     end: Outcome,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    if router.cx.callers.get(from).is_some() {
+        router.cx.callers.outcomes.push(Concluded {
+            from,
+            session,
+            outcome: end,
+            position: turn.storage.appended(),
+        });
+        return Ok(());
+    }
     let Some(reply) = reply else {
         return Ok(());
     };

@@ -6,6 +6,7 @@ use hind_model::json::Json;
 use hind_model::security::permissions::Permission;
 
 use super::operation::{Attribute, Call, Lookup, Operation, Outcome, attribute, find};
+use super::query::is_view;
 use super::request::{Ask, Request};
 use super::{acceptor, address, broker, divert, queue, unsupported};
 use crate::address::registry::Address;
@@ -15,7 +16,7 @@ use crate::routing::Router;
 
 /// A manageable resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Resource {
+pub(super) enum Resource {
     Broker,
     Address(AddressId),
     Queue(QueueId),
@@ -26,7 +27,7 @@ enum Resource {
 }
 
 impl Resource {
-    fn named(name: &str, router: &Router) -> Option<Self> {
+    pub(super) fn named(name: &str, router: &Router) -> Option<Self> {
         if name == "broker" {
             return Some(Self::Broker);
         }
@@ -82,8 +83,7 @@ impl Call<'_, '_> {
         let Some(rbac) = &self.router.cx.settings.management.message_rbac else {
             return Ok(());
         };
-        let views = rbac.view.iter().any(|begin| method.starts_with(&**begin));
-        let permission = if views {
+        let permission = if is_view(rbac, method) {
             Permission::View
         } else {
             Permission::Edit
@@ -93,7 +93,12 @@ impl Call<'_, '_> {
         Ok(self.router.cx.authorize(from, session, permission, &name)?)
     }
 
-    fn invoke(&mut self, resource: Resource, name: &str, parameters: &[Json]) -> Outcome {
+    pub(super) fn invoke(
+        &mut self,
+        resource: Resource,
+        name: &str,
+        parameters: &[Json],
+    ) -> Outcome {
         let found = match resource {
             Resource::Broker => self.run(broker::OPERATIONS, (), name, parameters),
             Resource::Address(id) => self.run(address::OPERATIONS, id, name, parameters),
@@ -124,7 +129,7 @@ impl Call<'_, '_> {
     }
 
     /// The getter and the value of an attribute, if there is one of that name.
-    fn read(&self, resource: Resource, asked: Lookup<'_>) -> Option<(String, Json)> {
+    pub(super) fn read(&self, resource: Resource, asked: Lookup<'_>) -> Option<(String, Json)> {
         let state = &self.router.cx.state;
         match resource {
             Resource::Broker => self

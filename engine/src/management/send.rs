@@ -5,11 +5,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
+use hind_model::id::AddressId;
 use hind_model::json::Json;
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::operation::{Arguments, Call, Outcome};
+use crate::address::full_policy::Admission;
 use crate::failure::Failure;
+use crate::flow_control::address_full::admission_of;
+use crate::routing::Router;
+use crate::session::{Client, Session};
 use crate::turn::Unit;
 
 impl Call<'_, '_> {
@@ -18,6 +23,21 @@ impl Call<'_, '_> {
     /// The message is sent as the caller. Artemis logs in with the given user and password; only the host can authenticate, so
     /// another user's name is refused.
     pub(super) fn send_message(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
+        let Some(caller) = self.router.cx.callers.get(self.from) else {
+            return self.send_as_session(address, with);
+        };
+        // Routing needs a session. No list or count runs while this one exists.
+        let session = Box::new(Session::new(caller.identity.clone(), None));
+        let mut client = Box::<Client>::default();
+        client.sessions.insert(self.session, session);
+        self.router.cx.clients.insert(self.from, client);
+        let outcome = self.send_as_session(address, with);
+        self.router.cx.clients.remove(self.from);
+        self.router.cx.blocks.forget(self.from);
+        outcome
+    }
+
+    fn send_as_session(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
         let own = self.router.cx.user_of(self.from, self.session);
         let user = with.text(4).filter(|user| !user.is_empty());
         if let Some(user) = user.filter(|user| **user != *own) {
@@ -58,11 +78,26 @@ impl Call<'_, '_> {
         };
         // Auto-create the address and queue first, so that the next id is the message's.
         let (router, from, session) = (&mut *self.router, self.from, self.session);
-        router.target(from, session, &send, self.turn)?;
+        let target = router.target(from, session, &send, self.turn)?;
+        if router.cx.callers.get(from).is_some() && would_block(router, target.address) {
+            return Err(Refusal::AddressFull(address.into()).into());
+        }
         let id = router.cx.last_id().0 + 1;
         router.send_with(from, session, send, Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }
+}
+
+/// Whether a producer would be blocked. A query has no connection to block, so its message is refused instead.
+fn would_block(router: &Router, address: AddressId) -> bool {
+    let address = router.cx.state.addresses.get(address);
+    let is_full = |it| {
+        matches!(
+            admission_of(&router.cx, &router.pages, it),
+            Admission::Block
+        )
+    };
+    router.flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
 }
 
 fn properties(headers: &Json) -> hind_model::message::Properties {

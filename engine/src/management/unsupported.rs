@@ -68,13 +68,14 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ),
 ];
 
+/// The start of the text of a [`failure`].
+pub(super) const NO_OPERATION: &str = "AMQ229069: no operation";
+
 /// The failure for an operation that does not exist with this name and number of parameters.
 pub(super) fn failure(name: &str, parameters: usize) -> Failure {
     let known = UNSUPPORTED
         .iter()
         .find(|(unsupported, _)| *unsupported == name);
     let known = known.map_or_else(String::new, |(_, why)| format!(": {why}"));
-    Failure::new(format!(
-        "AMQ229069: no operation {name}/{parameters}{known}"
-    ))
+    Failure::new(format!("{NO_OPERATION} {name}/{parameters}{known}"))
 }

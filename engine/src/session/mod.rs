@@ -172,4 +172,28 @@ impl Session {
             queue: queue.map(Into::into),
         })
     }
+
+    /// Checks a permission on a name that is no FQQN, whatever it contains.
+    pub(crate) fn check_address(
+        &self,
+        settings: &Settings,
+        permission: Permission,
+        address: &str,
+    ) -> Result<(), Refusal> {
+        let is_granted = || {
+            let permissions = settings
+                .security
+                .most_specific(&settings.lookup_name(address));
+            permissions.is_some_and(|it| it.allows(permission, &self.identity.roles))
+        };
+        if !settings.security_enabled || self.trusted || is_granted() {
+            return Ok(());
+        }
+        Err(Refusal::NotAuthorized {
+            user: self.identity.user.clone(),
+            permission,
+            address: address.into(),
+            queue: None,
+        })
+    }
 }

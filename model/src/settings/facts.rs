@@ -19,6 +19,8 @@ pub struct BrokerFacts {
     pub version: Arc<str>,
     /// The permissions that each request needs in addition to `manage`; `None`: none.
     pub message_rbac: Option<MessageRbac>,
+    /// The permissions that a query needs, if its caller is subject to them.
+    pub rbac: MessageRbac,
     /// Its acceptors.
     pub acceptors: Vec<AcceptorFacts>,
     /// The lock coordinators that open and close acceptors.
@@ -36,6 +38,7 @@ impl Default for BrokerFacts {
             name: "localhost".into(),
             version: "".into(),
             message_rbac: None,
+            rbac: MessageRbac::default(),
             acceptors: Vec::new(),
             locks: Vec::new(),
             configuration: BTreeMap::new(),
@@ -58,6 +61,15 @@ impl MessageRbac {
     pub const PREFIX: &str = "mops";
     /// The default of `view`.
     pub const VIEW: [&str; 6] = ["get", "is", "count", "list", "browse", "query"];
+}
+
+impl Default for MessageRbac {
+    fn default() -> Self {
+        Self {
+            prefix: Self::PREFIX.into(),
+            view: Self::VIEW.map(Into::into).to_vec(),
+        }
+    }
 }
 
 /// An acceptor as management reports it.

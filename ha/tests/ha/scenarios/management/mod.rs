@@ -8,6 +8,7 @@ mod messages;
 mod notifications;
 mod operators;
 mod paged;
+mod queries;
 mod settings;
 
 use hind_model::address::routing_type::RoutingType::Anycast;

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Reads attributes for a query: of one resource, or of as many of a kind as the work budget allows.
+
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+
+use hind_model::id::{QueueId, SessionId};
+use hind_model::json::Json;
+use hind_model::management::{self as api, Answer, Cause, Fault, Kind, Row};
+
+use super::{Availability, Begun, Permissions};
+use crate::address::registry::Address;
+use crate::management::bulk_operation::Pending;
+use crate::management::operation::{Attribute, Call, Lookup, Operation, attribute};
+use crate::management::resource::Resource;
+use crate::management::{acceptor, address, broker, divert, queue};
+use crate::queue::Queue;
+
+/// The resources that are taken from the index of names at a time.
+const CHUNK: usize = 64;
+/// Attribute values for one unit of work.
+const VALUES_PER_UNIT: usize = 4;
+
+/// An attribute, resolved for a kind of resource.
+struct Column {
+    getter: String,
+    source: Source,
+}
+
+#[derive(Clone, Copy)]
+enum Source {
+    Queue(&'static Attribute<Queue>),
+    Address(&'static Attribute<Address>),
+    /// An attribute of a queue's first message, which may be in a page.
+    FirstMessage(&'static Operation<QueueId>),
+    /// An attribute of a kind that has few resources, so it is looked up each time.
+    Other,
+}
+
+impl Call<'_, '_> {
+    pub(super) fn read_row(
+        &mut self,
+        resource: &api::Resource,
+        found: Resource,
+        attributes: &[String],
+        permissions: &Permissions,
+        availability: &Availability,
+    ) -> Result<Begun, Fault> {
+        let columns = self.columns(resource.kind, attributes)?;
+        for column in &columns {
+            permissions.require(&mut self.router.cx, resource, &column.getter)?;
+        }
+        let mut awaited = 0;
+        let values = (0..).zip(&columns).map(|(place, column)| {
+            self.cell(found, column, SessionId(place), &mut awaited, availability)
+        });
+        let rows = vec![Row {
+            name: Arc::clone(&resource.name),
+            values: values.collect(),
+        }];
+        Ok(Begun::Read(Answer::Rows { rows, next: None }, awaited))
+    }
+
+    /// A row with values that wait for a page is the last of its answer. An attribute that the caller may not view is `null`.
+    pub(super) fn read_rows(
+        &mut self,
+        kind: Kind,
+        attributes: &[String],
+        after: Option<&str>,
+        permissions: &Permissions,
+        availability: &Availability,
+    ) -> Result<Begun, Fault> {
+        let columns = self.columns(kind, attributes)?;
+        let (mut rows, mut awaited) = (Vec::new(), 0);
+        let mut chunk = match availability.shows(kind) {
+            true => self.resources_after(kind, after),
+            false => Vec::new(),
+        };
+        while let Some((last, _)) = chunk.last().cloned() {
+            for (name, found) in chunk {
+                let resource = api::Resource { kind, name };
+                self.router.cx.spend(1);
+                if permissions.allows(&mut self.router.cx, &resource, None) {
+                    let values = (0..).zip(&columns).map(|(place, column)| {
+                        let getter = Some(column.getter.as_str());
+                        if !permissions.allows(&mut self.router.cx, &resource, getter) {
+                            return Json::Null;
+                        }
+                        self.cell(found, column, SessionId(place), &mut awaited, availability)
+                    });
+                    let (name, values) = (Arc::clone(&resource.name), values.collect());
+                    rows.push(Row { name, values });
+                    let work = &mut self.router.cx.state.work;
+                    work.spend_each(columns.len() / VALUES_PER_UNIT);
+                }
+                if awaited > 0 || self.router.cx.is_exhausted() {
+                    let next = Some(resource.name);
+                    return Ok(Begun::Read(Answer::Rows { rows, next }, awaited));
+                }
+            }
+            chunk = self.resources_after(kind, Some(&last));
+        }
+        Ok(Begun::Read(Answer::Rows { rows, next: None }, 0))
+    }
+
+    fn columns(&self, kind: Kind, attributes: &[String]) -> Result<Vec<Column>, Fault> {
+        let column = |name: &String| {
+            let column = self.column(kind, Lookup::Name(name));
+            column.ok_or_else(|| Fault::new(Cause::NoMember, format!("No such attribute: {name}")))
+        };
+        attributes.iter().map(column).collect()
+    }
+
+    fn column(&self, kind: Kind, asked: Lookup<'_>) -> Option<Column> {
+        let (getter, source) =
+            match kind {
+                Kind::Queue => match queue::GETTERS.iter().find(|it| asked.is(it.name)) {
+                    Some(found) => (found.name, Source::FirstMessage(found)),
+                    None => attribute(queue::ATTRIBUTES, asked)
+                        .map(|it| (it.getter, Source::Queue(it)))?,
+                },
+                Kind::Address => attribute(address::ATTRIBUTES, asked)
+                    .map(|it| (it.getter, Source::Address(it)))?,
+                Kind::Acceptor => (
+                    attribute(acceptor::ATTRIBUTES, asked)?.getter,
+                    Source::Other,
+                ),
+                Kind::Divert => (attribute(divert::ATTRIBUTES, asked)?.getter, Source::Other),
+                Kind::Broker => match attribute(broker::ATTRIBUTES, asked) {
+                    Some(found) => (found.getter, Source::Other),
+                    None => {
+                        let (getter, _) = self.read(Resource::Broker, asked)?;
+                        let source = Source::Other;
+                        return Some(Column { getter, source });
+                    }
+                },
+            };
+        let getter = getter.to_owned();
+        Some(Column { getter, source })
+    }
+
+    /// The next resources in the order of their names; none at the end.
+    fn resources_after(&self, kind: Kind, after: Option<&str>) -> Vec<(Arc<str>, Resource)> {
+        let cx = &self.router.cx;
+        let from = after.map_or(Unbounded, Excluded);
+        let mut all: Vec<(Arc<str>, Resource)> = match kind {
+            Kind::Queue => {
+                let queues = cx.state.queues.by_name_from(from).take(CHUNK);
+                let named = |it: &Queue| (Arc::clone(it.name()), Resource::Queue(it.id()));
+                return queues.map(named).collect();
+            }
+            Kind::Address => {
+                let addresses = cx.state.addresses.by_name_from(from).take(CHUNK);
+                let records = addresses.map(|it| &it.record);
+                let named = records.map(|it| (Arc::clone(&it.name), Resource::Address(it.id)));
+                return named.collect();
+            }
+            Kind::Broker => vec![("".into(), Resource::Broker)],
+            Kind::Acceptor => {
+                let acceptors = cx.settings.management.acceptors.iter().enumerate();
+                let named =
+                    acceptors.map(|(at, it)| (Arc::clone(&it.name), Resource::Acceptor(at)));
+                named.collect()
+            }
+            Kind::Divert => {
+                let names = self.router.diverts().iter().map(|it| &it.deployment.name);
+                let named = names
+                    .enumerate()
+                    .map(|(at, it)| (Arc::clone(it), Resource::Divert(at)));
+                named.collect()
+            }
+        };
+        all.retain(|(name, _)| after.is_none_or(|after| **name > *after));
+        all.sort_by(|one, other| one.0.cmp(&other.0));
+        all
+    }
+
+    /// One value. If it has to wait for a page, it is counted in `awaited` and arrives as the outcome of the session `place`.
+    fn cell(
+        &mut self,
+        of: Resource,
+        column: &Column,
+        place: SessionId,
+        awaited: &mut usize,
+        availability: &Availability,
+    ) -> Json {
+        let state = &self.router.cx.state;
+        let value = match (column.source, of) {
+            (Source::Queue(attribute), Resource::Queue(id)) => state
+                .queues
+                .get(id)
+                .map(|it| (attribute.read)(self.look(it))),
+            (Source::Address(attribute), Resource::Address(id)) => {
+                let address = state.addresses.get(id);
+                let value = address.map(|it| (attribute.read)(self.look(it)));
+                // Many attributes of an address are sums over its queues.
+                let queues = address.map_or(0, |it| it.queues.len());
+                self.router
+                    .cx
+                    .state
+                    .work
+                    .spend_each(queues / VALUES_PER_UNIT);
+                value
+            }
+            (Source::FirstMessage(getter), Resource::Queue(id)) => {
+                let listed = state.queues.get(id).map_or(0, |it| it.len().min(1_024));
+                self.router.cx.state.work.spend_each(1 + listed / 16);
+                let value = getter.call(self, id, &[]).ok();
+                // The jobs of a suspended broker do not run.
+                if let Some(bulk) = self.deferred.take()
+                    && *availability == Availability::Active
+                {
+                    *awaited += 1;
+                    self.management.bulk_operations.push_back(Pending {
+                        session: place,
+                        reply: None,
+                        bulk,
+                    });
+                }
+                value
+            }
+            _ => {
+                let value = self.read(of, Lookup::Getter(&column.getter));
+                value.map(|(getter, value)| match availability {
+                    Availability::Passive(standby) => standby.attribute(&getter, value),
+                    _ => value,
+                })
+            }
+        };
+        value.unwrap_or(Json::Null)
+    }
+}
