@@ -295,6 +295,12 @@ impl BrokerHandle {
         .unwrap_or_default()
     }
 
+    /// Completes with `true` when the acceptors are open, or with `false` if the broker ends first.
+    pub(crate) fn acceptors_opened(&self) -> impl Future<Output = bool> + use<> {
+        let mut addresses = self.addresses.clone();
+        async move { addresses.wait_for(|open| !open.is_empty()).await.is_ok() }
+    }
+
     /// Asks the broker to stop in order; [`BrokerHandle::wait`] for it.
     pub fn stop(&self) {
         // The send fails only if the broker has ended already.

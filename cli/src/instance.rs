@@ -9,6 +9,7 @@ pub(crate) mod java_properties;
 pub(crate) mod profile;
 pub(crate) mod realms;
 pub(crate) mod variables;
+pub(crate) mod web;
 
 use crate::failure::Failure;
 use crate::instance::profile::Definitions;

@@ -5,7 +5,10 @@ Works with any program whose command line is Artemis's: `PROGRAM create DIR …`
 """
 
 import argparse
+import base64
 import ctypes
+import http.client
+import json
 import os
 import random
 import re
@@ -18,17 +21,39 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 USER = PASSWORD = "a"
 DEFAULT_PORTS = {"core": 61616, "amqp": 5672, "mqtt": 1883, "stomp": 61613, "hornetq": 5445}
 WEB_PORT = 8161
 ACTIVE = "AMQ221007"
+WEB_STARTED = "AMQ241001"
 DEATH_SIGNAL = 1  # prctl's PR_SET_PDEATHSIG
 RESERVED = []
 
 
 class BrokerFailure(Exception):
     """The broker did not start, or ended when it should not have."""
+
+
+class Reply(NamedTuple):
+    """An HTTP response."""
+
+    status: int
+    headers: http.client.HTTPMessage
+    body: bytes
+
+    @property
+    def text(self):
+        return self.body.decode()
+
+    def json(self):
+        return json.loads(self.body)
+
+
+def basic(user, password):
+    """The value of an Authorization header."""
+    return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
 
 
 def ports_at(offset):
@@ -91,11 +116,44 @@ class Broker:
         self.instance = self.home / "instance"
         self.log = self.home / "broker.log"
         self.offset = free_offset() if offset is None else offset
+        self.log_start = 0
         self.process = None
         self.keep = False
 
     def port(self, name):
         return DEFAULT_PORTS[name] + self.offset
+
+    @property
+    def web_port(self):
+        return WEB_PORT + self.offset
+
+    def url(self, path=""):
+        return f"http://{self.host}:{self.web_port}{path}"
+
+    def wait_for_web(self):
+        wait_until(lambda: WEB_STARTED in self.log_text(self.log_start), self.start_seconds, "the web server's start")
+
+    def http(self, path, body=None, *, method=None, headers=None, login=(USER, PASSWORD), tls=None):
+        """One request to the web server: a POST if it has a body, which is sent as JSON unless it is text or bytes.
+
+        It has the Origin that the default jolokia-access.xml demands; a header whose value is None is left out. `tls` is an
+        `ssl.SSLContext`. Redirects are not followed.
+        """
+        self.wait_for_web()
+        sent = {"Origin": "http://localhost", "Authorization": login and basic(*login)}
+        if body is not None and not isinstance(body, (str, bytes)):
+            body, sent["Content-Type"] = json.dumps(body), "application/json"
+        sent = {name: value for name, value in (sent | (headers or {})).items() if value is not None}
+        if tls:
+            connection = http.client.HTTPSConnection(self.host, self.web_port, timeout=30, context=tls)
+        else:
+            connection = http.client.HTTPConnection(self.host, self.web_port, timeout=30)
+        try:
+            connection.request(method or ("GET" if body is None else "POST"), path, body, sent)
+            response = connection.getresponse()
+            return Reply(response.status, response.headers, response.read())
+        finally:
+            connection.close()
 
     def __enter__(self):
         try:
@@ -150,7 +208,7 @@ class Broker:
 
     def launch(self):
         """Starts the instance and returns at once; the answer is where its log goes on."""
-        written = self.log.stat().st_size if self.log.exists() else 0
+        written = self.log_start = self.log.stat().st_size if self.log.exists() else 0
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
                 [str(self.instance / "bin" / "artemis"), "run"],

@@ -30,3 +30,4 @@ pub use rustls;
 pub use options::{ClientAuth, Options, Secret, StoreFile};
 pub use pem::Pem;
 pub use server::Server;
+pub use suites::suite_names;

@@ -22,6 +22,12 @@ pub(crate) fn provider(suites: &[String]) -> Result<CryptoProvider, Error> {
     Ok(provider)
 }
 
+/// The Java names of all supported cipher suites, in the order of preference.
+pub fn suite_names() -> Vec<String> {
+    let all = aws_lc_rs::DEFAULT_CIPHER_SUITES.iter();
+    all.map(|suite| java_name(*suite)).collect()
+}
+
 fn suite(provider: &CryptoProvider, name: &str) -> Result<SupportedCipherSuite, Error> {
     let all = &provider.cipher_suites;
     let found = all.iter().find(|suite| java_name(**suite) == name);

@@ -5,6 +5,13 @@
 
 pub mod broker;
 pub mod console;
+mod cookies;
+pub mod host;
+pub mod login;
+pub mod reply;
+pub mod security;
+mod session;
+pub mod site;
 pub mod status;
 
 /// A request with its whole body.

@@ -17,7 +17,7 @@ use super::{Acceptor, Admission, Metered};
 use crate::logging::catalogue::acceptors;
 
 /// Descriptors that clients do not get: 64 for pages and large bodies, 32 for the journal, [`SCREENED`], and the rest for
-/// listeners, logs, peers, arbiters and LDAP.
+/// listeners, logs, peers, arbiters, LDAP and the web server's first connections.
 const RESERVED: u64 = 224;
 /// Connections beyond the limit that are examined at the same time.
 const SCREENED: usize = 32;
@@ -29,7 +29,7 @@ static SCREENING: Semaphore = Semaphore::const_new(SCREENED);
 
 /// The descriptor of one client connection; dropping it frees the descriptor for another.
 #[derive(Debug)]
-pub(super) struct ClientPermit(());
+pub(crate) struct ClientPermit(());
 
 impl ClientPermit {
     /// `None` when clients have all the descriptors that they may have.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An acceptor: accepts clients, detects their protocol, and starts their connections.
 
-mod descriptors;
+pub(crate) mod descriptors;
 pub mod detect;
 mod log_lines;
 pub mod options;

@@ -293,7 +293,7 @@ impl Acceptor {
 }
 
 /// Listens at every address of `host`; an address family the machine does not have is left out if another is there.
-fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
+pub(crate) fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     let mut port = options.port;
     let mut bound = Bound::new();

@@ -50,7 +50,7 @@ pub fn watch(acceptors: &[AcceptorOptions], period: Duration) {
 }
 
 /// Refreshes the stores periodically, until the acceptor is dropped.
-async fn refresh_periodically(acceptor: String, tls: Weak<Server>, period: Duration) {
+pub(crate) async fn refresh_periodically(acceptor: String, tls: Weak<Server>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
         let (acceptor, Some(tls)) = (acceptor.clone(), tls.upgrade()) else {

@@ -210,6 +210,24 @@ impl LoginChecker {
         // The semaphore is never closed.
         let _slot = self.slots.acquire().await.ok()?;
         connection.upgrade()?;
+        Some(self.ask_modules(applicant).await)
+    }
+
+    /// Authenticates a client of the web server, which holds no session permit. The caller delays a refusal by
+    /// [`Self::failure_delay`].
+    pub(crate) async fn identify(self: &Arc<Self>, applicant: Applicant) -> Option<Identity> {
+        if let Some(identity) = self.cached(&applicant) {
+            return Some(identity);
+        }
+        let _slot = self.slots.acquire().await.ok()?;
+        self.ask_modules(applicant).await.ok()
+    }
+
+    pub(crate) fn failure_delay(&self) -> Duration {
+        self.options.failure_delay
+    }
+
+    async fn ask_modules(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Rejected> {
         let checker = Arc::clone(self);
         let asked = tokio::task::spawn_blocking(move || {
             let authenticator = &checker.options.authenticator;
@@ -219,7 +237,7 @@ impl LoginChecker {
             Ok(identity)
         });
         // A panic in a login module rejects the login.
-        Some(asked.await.unwrap_or(Err(Rejected)))
+        asked.await.unwrap_or(Err(Rejected))
     }
 
     fn cached(&self, applicant: &Applicant) -> Option<Identity> {

@@ -1,4 +1,136 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The web server.
+//! The web server: the sockets, TLS and limits around [`hind_web::site::Site`].
+//!
+//! It has one thread and a runtime of its own, so HTTP never takes time from the workers, and it keeps answering while the
+//! broker recovers, is passive or starts again.
 
+mod attached;
+mod body;
 mod broker;
+mod compression;
+mod connection;
+mod listener;
+mod logins;
+mod progress;
+mod request_log;
+mod server;
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use hind_config::security::bootstrap::web::Web;
+use tokio::runtime;
+use tokio::sync::mpsc;
+
+pub use hind_web::login::LoginRules;
+pub use hind_web::site::SiteOptions;
+
+use crate::auth::login::LoginOptions;
+use crate::broker::BrokerHandle;
+use attached::Attached;
+use server::{Command, Server};
+
+/// How long a broker of a pair may take to open its acceptors before the web server is announced anyway.
+const PASSIVE_AFTER: Duration = Duration::from_secs(1);
+
+/// The options of a [`WebServer`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct WebOptions {
+    /// `<web>` of bootstrap.xml.
+    pub web: Web,
+    /// The settings of what is served.
+    pub site: SiteOptions,
+    /// The login modules of the console's realm. They must not admit guests.
+    pub login: LoginOptions,
+    /// Where key stores with relative names are looked up.
+    pub folder: PathBuf,
+}
+
+impl WebOptions {
+    /// Options from their parts.
+    pub fn new(web: Web, site: SiteOptions, login: LoginOptions, folder: PathBuf) -> Self {
+        Self {
+            web,
+            site,
+            login,
+            folder,
+        }
+    }
+}
+
+/// A running web server. Dropping it stops it.
+#[derive(Debug)]
+pub struct WebServer {
+    commands: mpsc::UnboundedSender<Command>,
+    attached: Arc<Attached>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl WebServer {
+    /// Starts the thread, which opens the bindings. A binding that fails is logged and tried again.
+    ///
+    /// # Errors
+    /// The system refuses the thread.
+    pub fn start(options: WebOptions) -> io::Result<Self> {
+        let runtime = runtime::Builder::new_current_thread()
+            .max_blocking_threads(options.login.concurrency + 2)
+            .thread_keep_alive(Duration::from_secs(2))
+            .thread_name("hind-web-task")
+            .enable_all()
+            .build()?;
+        let attached = Arc::new(Attached::default());
+        let broker = Arc::clone(&attached);
+        let (commands, received) = mpsc::unbounded_channel();
+        let thread = thread::Builder::new()
+            .name("hind-web".to_owned())
+            .spawn(move || {
+                runtime.block_on(Server::new(options, broker).run(received));
+                runtime.shutdown_background();
+            })?;
+        let thread = Some(thread);
+        Ok(Self {
+            commands,
+            attached,
+            thread,
+        })
+    }
+
+    /// Makes `broker` answer the management requests.
+    ///
+    /// The server's addresses are logged once the first broker has opened its acceptors: Testcontainers and others wait for those lines and
+    /// then connect a client. A broker that `may_be_passive` is not waited for long.
+    pub fn attach(&self, broker: &BrokerHandle, may_be_passive: bool) {
+        self.attached.set(Some(broker));
+        let opened = broker.acceptors_opened();
+        let limit = if may_be_passive {
+            PASSIVE_AFTER
+        } else {
+            Duration::MAX
+        };
+        let due = async move { tokio::time::timeout(limit, opened).await.unwrap_or(true) };
+        self.send(Command::Announce(Box::pin(due)));
+    }
+
+    /// Releases the broker, which has ended.
+    pub fn detach(&self) {
+        self.attached.set(None);
+    }
+
+    fn send(&self, command: Command) {
+        // The send fails only if the thread has panicked, which the panic hook has reported.
+        let _ = self.commands.send(command);
+    }
+}
+
+impl Drop for WebServer {
+    fn drop(&mut self) {
+        self.send(Command::End);
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
+    }
+}

@@ -76,7 +76,7 @@ impl Line {
     }
 
     /// An INFO line of an audit logger.
-    pub(super) fn audit(logger: AuditLogger, text: String) -> Self {
+    pub(crate) fn audit(logger: AuditLogger, text: String) -> Self {
         Self {
             logger: Logger::Audit(logger),
             level: Level::Info,

@@ -21,7 +21,7 @@ pub fn node_seed() -> io::Result<u128> {
     bytes().map(u128::from_ne_bytes)
 }
 
-fn bytes<const N: usize>() -> io::Result<[u8; N]> {
+pub(crate) fn bytes<const N: usize>() -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     let mut filled = 0;
     while filled < bytes.len() {

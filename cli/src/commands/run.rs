@@ -3,17 +3,20 @@
 
 mod log;
 mod reload;
+mod web;
 
 use crate::commands::user;
 use crate::failure::{Failure, Outcome};
 use crate::instance::broker_properties;
 use crate::instance::configuration::{Configuration, Overrides, Remark};
+use crate::instance::realms::Realms;
 use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use clap::ValueEnum;
 use hind_acceptors::auth::login::Authenticator;
 use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
 use hind_acceptors::broker::{Broker, Ending};
+use hind_acceptors::http::WebServer;
 use hind_acceptors::logging::catalogue;
 use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::{BrokerOptions, Watch};
@@ -115,8 +118,12 @@ pub fn run(arguments: &Arguments) -> Outcome {
         configuration.loaded.settings.clone(),
         acceptors,
     ));
+    let web = configuration.web.as_ref();
+    let web = web
+        .map(|web| web::start(&instance, web, &options.login))
+        .transpose()?;
     options.watches = watches(&instance, configuration, json, &live);
-    serve(&options, &live)
+    serve(&options, &live, web.as_ref())
 }
 
 /// The errors that refuse the start, followed by the warnings.
@@ -171,13 +178,11 @@ fn broker_options(
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
             Failure::new(lines.join("\n"))
         })?;
-    for realm in configuration
-        .realms
-        .iter()
-        .flat_map(|realms| &realms.acceptors)
-    {
-        let modules = modules(instance, configuration, realm)?;
-        assembly::set_domain_authenticator(&mut options, settings, &realm.name, modules);
+    if let Some(realms) = &configuration.realms {
+        for realm in &realms.acceptors {
+            let modules = modules(instance, realms, realm)?;
+            assembly::set_domain_authenticator(&mut options, settings, &realm.name, modules);
+        }
     }
     assembly::warn_of_scram(&mut options, settings);
     options.marker_directory = Some(folder.to_path_buf());
@@ -215,7 +220,7 @@ fn watches(
 }
 
 /// Serves an instance until it ends.
-fn serve(options: &BrokerOptions, live: &LiveConfiguration) -> Outcome {
+fn serve(options: &BrokerOptions, live: &LiveConfiguration, web: Option<&WebServer>) -> Outcome {
     let mut cut_off = false;
     let ending = loop {
         let may_start = wait_for_network(options, cut_off);
@@ -231,13 +236,21 @@ fn serve(options: &BrokerOptions, live: &LiveConfiguration) -> Outcome {
                 "Cannot get random bytes for the broker's ids: {error}"
             ))
         })?;
+        let may_be_passive = !assembly::is_alone(&live.settings());
         let options = BrokerOptions {
             acceptors: live.acceptors(),
             ..options.clone()
         };
         let broker =
             Broker::start(options, node).map_err(|error| Failure::new(error.to_string()))?;
-        match broker.wait() {
+        if let Some(web) = web {
+            web.attach(&broker, may_be_passive);
+        }
+        let ending = broker.wait();
+        if let Some(web) = web {
+            web.detach();
+        }
+        match ending {
             Ending::Again => cut_off = false,
             Ending::CutOff => cut_off = true,
             ending => break ending,
@@ -269,11 +282,14 @@ fn authenticator(
     if let Some(users) = &configuration.bootstrap_users {
         user::add_bootstrap_users(instance, users)?;
     }
-    let others = modules(instance, configuration, &realms.first)?;
+    all_modules(instance, realms)
+}
+
+/// The login modules of the default realm and of the realm for certificates.
+fn all_modules(instance: &Instance, realms: &Realms) -> Result<Arc<dyn Authenticator>, Failure> {
+    let others = modules(instance, realms, &realms.first)?;
     Ok(match &realms.certificates {
-        Some(certificates) => {
-            login_modules::dual(modules(instance, configuration, certificates)?, others)
-        }
+        Some(certificates) => login_modules::dual(modules(instance, realms, certificates)?, others),
         None => others,
     })
 }
@@ -281,12 +297,11 @@ fn authenticator(
 /// The login modules of a realm, with their files.
 fn modules(
     instance: &Instance,
-    configuration: &Configuration,
+    realms: &Realms,
     realm: &Realm,
 ) -> Result<Arc<dyn Authenticator>, Failure> {
     let modules = RealmAuthenticator::open(realm.clone(), &instance.etc);
     let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
-    let realms = configuration.realms.as_ref();
-    let tls = realms.and_then(|realms| realms.directory_tls.clone());
+    let tls = realms.directory_tls.clone();
     Ok(Arc::new(modules.with_directory_tls(tls)))
 }

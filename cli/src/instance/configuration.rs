@@ -5,12 +5,14 @@ use crate::instance::Instance;
 use crate::instance::broker_properties;
 use crate::instance::realms::{self, Realms};
 use crate::instance::variables;
+use crate::instance::web::WebConfiguration;
 use hind_acceptors::auth::login_modules::Open;
 use hind_acceptors::startup::assembly::{self, BadParameter};
 use hind_config::encoding::decode_xml;
 use hind_config::file_error::FileError;
 use hind_config::logging::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
+use hind_config::security::bootstrap::web::Web;
 use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers};
 use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
 use hind_tls::FileStamp;
@@ -30,6 +32,8 @@ pub struct Configuration {
     pub realms: Option<Realms>,
     /// Users that the basic security manager is to know.
     pub bootstrap_users: Option<BootstrapUsers>,
+    /// `None` if bootstrap.xml has no usable `<web>`.
+    pub web: Option<WebConfiguration>,
     pub log: LogSettings,
     /// broker.xml, what it includes, and broker properties.
     pub broker_files: Files,
@@ -110,7 +114,7 @@ impl Configuration {
         notes: &mut Vec<Remark>,
     ) -> Result<Self, Vec<Remark>> {
         let bootstrap_path = instance.bootstrap_path(overrides.bootstrap);
-        let bootstrap = bootstrap(instance, &bootstrap_path, notes)?;
+        let (bootstrap, web) = bootstrap(instance, &bootstrap_path, notes)?;
         notes.extend(Remark::of_file_all(&bootstrap_path, &bootstrap.notes));
         let broker_xml = match overrides.broker_xml {
             Some(path) => path.to_path_buf(),
@@ -144,7 +148,11 @@ impl Configuration {
             }
         };
         loaded.settings.audit = log.audit();
+        let web = web.map(|web| {
+            WebConfiguration::load(instance, &properties, &bootstrap.security, web, notes)
+        });
         Ok(Self {
+            web,
             broker_xml,
             loaded,
             realms,
@@ -228,17 +236,16 @@ fn bootstrap(
     instance: &Instance,
     path: &Path,
     notes: &mut Vec<Remark>,
-) -> Result<Bootstrap, Vec<Remark>> {
+) -> Result<(Bootstrap, Option<Web>), Vec<Remark>> {
     let bytes = fs::read(path).map_err(|error| vec![Remark::unreadable(path, &error)])?;
     let text = xml_text(path, &bytes, notes);
     let mut warnings = Vec::new();
-    let bootstrap = Bootstrap::examine(
-        &text,
-        &|name| variables::variable(instance, name),
-        &mut warnings,
-    );
+    let variable = |name: &str| variables::variable(instance, name);
+    let bootstrap = Bootstrap::examine(&text, &variable, &mut warnings);
+    let web = Web::examine(&text, &variable, &mut warnings);
     notes.extend(Remark::warnings(path, &warnings));
-    bootstrap.map_err(|errors| Remark::of_file_all(path, &errors))
+    let bootstrap = bootstrap.map_err(|errors| Remark::of_file_all(path, &errors))?;
+    Ok((bootstrap, web))
 }
 
 /// The domains that acceptors name for themselves, each once.
@@ -361,12 +368,17 @@ impl Remark {
     }
 
     pub fn unreadable(path: &Path, error: &std::io::Error) -> Self {
+        Self::about(path, &format!("cannot be read: {error}"))
+    }
+
+    /// A warning about a file as a whole.
+    pub fn about(path: &Path, text: &str) -> Self {
         Self {
             file: path.display().to_string(),
             line: 0,
             column: 0,
             element: String::new(),
-            text: format!("cannot be read: {error}"),
+            text: text.to_owned(),
             level: Level::Warn,
         }
     }

@@ -7,11 +7,21 @@ use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::instance::configuration::{Configuration, Overrides};
 use crate::print_line;
+use hind_acceptors::auth::login::{Applicant, Authenticator};
+use hind_acceptors::auth::login_modules::RealmAuthenticator;
+use hind_config::security::login_config::Realm;
+use hind_model::security::user::Credentials;
 use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io::Write;
 use std::net::IpAddr;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 const FOLDER: &str = "hind-instance";
+const USER: &str = "admin";
+/// Holds the generated password, in etc, so that every start can show it.
+const PASSWORD_FILE: &str = "initial-password";
 /// Long enough to type a CONNECT frame by hand; the usual 10 seconds are not.
 const STOMP_HANDSHAKE_SECONDS: u32 = 300;
 
@@ -29,11 +39,13 @@ pub fn run() -> Outcome {
         .map_err(|problems| Failure::remarks(&problems))?;
     print_line!("{}", reach(&configuration));
     print_line!("{}", access(&configuration));
+    if let Some(line) = console(&instance, &configuration) {
+        print_line!("{line}");
+    }
     crate::perform(command(&["run", "--instance", FOLDER])?)
 }
 
 fn create_instance() -> Outcome {
-    // The password is never shown: guests need none, and `user reset` sets another.
     let password = random_password()?;
     let words = [
         "create",
@@ -46,7 +58,7 @@ fn create_instance() -> Outcome {
         "127.0.0.1",
         "--allow-anonymous",
         "--user",
-        "admin",
+        USER,
         "--password",
         &password,
     ];
@@ -56,7 +68,47 @@ fn create_instance() -> Outcome {
     arguments.acceptors.stomp_handshake_timeout = Some(STOMP_HANDSHAKE_SECONDS);
     let directory = std::path::absolute(FOLDER)
         .map_err(|error| Failure::io("find", Path::new(FOLDER), &error))?;
-    create::write_instance(&arguments, directory).map(|_| ())
+    let path = directory.join("etc").join(PASSWORD_FILE);
+    create::write_instance(&arguments, directory)?;
+    let file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(&path);
+    let written = file.and_then(|mut file| writeln!(file, "{password}"));
+    written.map_err(|error| Failure::io("write", &path, &error))
+}
+
+/// Describes where the console is, and how to log in.
+fn console(instance: &Instance, configuration: &Configuration) -> Option<String> {
+    let web = configuration.web.as_ref()?;
+    let url = web.console_url()?;
+    let Some(realms) = &web.realms else {
+        return Some(format!("Console: {url}"));
+    };
+    Some(match initial_password(instance, &realms.first) {
+        Some(password) => format!("Console: {url} (user {USER}, password {password})"),
+        None => format!(
+            "Console: {url} (set a password with: {FOLDER}/bin/artemis user reset --user-command-user {USER})"
+        ),
+    })
+}
+
+/// The generated password, unless it has been changed.
+fn initial_password(instance: &Instance, realm: &Realm) -> Option<String> {
+    let password = fs::read_to_string(instance.etc.join(PASSWORD_FILE)).ok()?;
+    let credentials = Credentials {
+        user: Some(USER.to_owned()),
+        password: Some(password.trim().to_owned()),
+    };
+    let applicant = Applicant {
+        credentials,
+        certificate: None,
+    };
+    let modules = RealmAuthenticator::open(realm.clone(), &instance.etc).ok()?;
+    modules.check(&applicant).ok()?;
+    applicant.credentials.password
 }
 
 fn command(words: &[&str]) -> Result<Command, Failure> {

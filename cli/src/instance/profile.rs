@@ -35,14 +35,13 @@ impl Definitions {
     /// For a program that was started without the launcher: the assignments of `etc/artemis.profile`, of which nothing
     /// is executed, and then the environment. Variables that the profile exports are defined too.
     pub fn from_profile(etc: &Path) -> Self {
-        let bytes = fs::read(etc.join("artemis.profile")).unwrap_or_default();
         let environment = |name: &str| std::env::var(name).ok();
         let from_launcher = |name: &str| match name {
             "ARTEMIS_INSTANCE" => Some(etc.parent()?.to_string_lossy().into_owned()),
             "ARTEMIS_INSTANCE_ETC" => Some(etc.to_string_lossy().into_owned()),
             _ => environment(name),
         };
-        let profile = assignments::read(&PropertiesFile::decode(&bytes), &from_launcher);
+        let profile = assignments::read(&text(etc), &from_launcher);
         let mut definitions = Self(profile.exported().collect());
         for source in SOURCES {
             definitions.take(profile.get(source).unwrap_or_default());
@@ -84,6 +83,19 @@ impl Definitions {
             }
         }
     }
+}
+
+/// The value of the first of `names` that is set: in the environment, or else by the profile. A launcher does not export all
+/// variables of the profile.
+pub fn variable(etc: &Path, names: &[&str]) -> Option<String> {
+    let environment = |name: &str| std::env::var(name).ok();
+    let profile = assignments::read(&text(etc), &environment);
+    let value = |name: &&str| environment(name).or_else(|| profile.get(name).map(str::to_owned));
+    names.iter().find_map(value)
+}
+
+fn text(etc: &Path) -> String {
+    PropertiesFile::decode(&fs::read(etc.join("artemis.profile")).unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `bootstrap.xml`: the security domain, and the location of broker.xml.
+//! `bootstrap.xml`: the security domain, and the location of broker.xml. [`web`] reads its `<web>`.
+
+pub mod web;
 
 use crate::file_error::FileError;
 use crate::percent;
@@ -113,13 +115,7 @@ impl Bootstrap {
                 error.problem + &expected,
             )]
         })?;
-        let mut reader = Reader {
-            document: &document,
-            variable,
-            errors: Vec::new(),
-            warnings: Vec::new(),
-            notes: Vec::new(),
-        };
+        let mut reader = Reader::new(&document, variable);
         let root = document.root_element();
         let (mut security, mut configuration) = (None, None);
         if root.tag_name().name() != "broker" || !reader.namespace_is_ours(root) {
@@ -133,10 +129,7 @@ impl Bootstrap {
                     "jaas-security" => security = reader.jaas_security(element),
                     "security-manager" => security = reader.security_manager(element),
                     "server" => configuration = reader.server(element),
-                    "web" => reader.note(
-                        element,
-                        "the web server is not supported yet; <web> has no effect",
-                    ),
+                    "web" => {}
                     "component" => reader.warn(
                         element,
                         "<component> is ignored: Hind cannot load Java classes".to_owned(),
@@ -172,7 +165,17 @@ struct Reader<'a> {
     notes: Vec<FileError>,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    fn new(document: &'a Document<'a>, variable: &'a dyn Fn(&str) -> Option<String>) -> Self {
+        Self {
+            document,
+            variable,
+            errors: Vec::new(),
+            warnings: Vec::new(),
+            notes: Vec::new(),
+        }
+    }
+
     fn jaas_security(&mut self, element: Node<'_, '_>) -> Option<Security> {
         self.only_attributes(element, &["domain", "certificate-domain", "http-domain"]);
         if element.has_attribute("http-domain") {
@@ -373,7 +376,7 @@ mod tests {
     const SECURITY: &str = "<jaas-security domain=\"activemq\"/>\n";
 
     #[test]
-    fn what_create_writes_is_understood_and_web_is_noted() {
+    fn what_create_writes_is_understood_without_a_note() {
         let inside = format!(
             "{SECURITY}<server configuration=\"file:/a%20b/etc//broker.xml\"/>\n\
              <web path=\"web\"><binding name=\"artemis\" uri=\"http://localhost:8161\"><app name=\"console\"/></binding></web>"
@@ -388,14 +391,7 @@ mod tests {
             (bootstrap.security, bootstrap.configuration.as_str()),
             (security, "/a b/etc//broker.xml")
         );
-        assert_eq!(
-            bootstrap
-                .notes
-                .iter()
-                .map(|note| note.line)
-                .collect::<Vec<_>>(),
-            [5]
-        );
+        assert_eq!(bootstrap.notes, []);
     }
 
     #[test]

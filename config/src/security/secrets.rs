@@ -14,7 +14,7 @@ const CODECS: [&str; 2] = [
 ];
 
 /// Where the key may come from when the configuration names none: property, then environment.
-const KEY_VARIABLES: [&str; 2] = [
+pub(crate) const KEY_VARIABLES: [&str; 2] = [
     "org.apache.activemq.artemis.utils.DefaultSensitiveStringCodec.key",
     "ARTEMIS_DEFAULT_SENSITIVE_STRING_CODEC_KEY",
 ];

@@ -11,6 +11,7 @@
 //! | `HIND12xx` | log files |
 //! | `HIND20xx` | acceptors and connectors |
 //! | `HIND21xx` | logins and TLS |
+//! | `HIND22xx` | web server |
 //! | `HIND30xx` | messages and transactions |
 //! | `HIND31xx` | paging and limits |
 //! | `HIND40xx` | journal |
@@ -63,6 +64,7 @@ pub(crate) mod pair;
 pub(crate) mod peers;
 pub mod security;
 pub(crate) mod server;
+pub(crate) mod web;
 
 /// All subjects, in the order of their ids.
 pub const SUBJECTS: &[Subject] = &[
@@ -71,6 +73,7 @@ pub const SUBJECTS: &[Subject] = &[
     log_files::SUBJECT,
     acceptors::SUBJECT,
     security::SUBJECT,
+    web::SUBJECT,
     messages::SUBJECT,
     limits::SUBJECT,
     journal::SUBJECT,

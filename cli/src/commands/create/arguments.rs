@@ -250,10 +250,10 @@ pub struct WebArguments {
     #[arg(long)]
     pub no_web: bool,
     /// Embedded web server's host name.
-    #[arg(long, default_value = WebArguments::HOST)]
+    #[arg(long, default_value = "localhost")]
     pub http_host: String,
     /// Embedded web server's port.
-    #[arg(long, default_value_t = WebArguments::PORT, value_parser = int)]
+    #[arg(long, default_value_t = 8161, value_parser = int)]
     pub http_port: i32,
     /// Disable strict checking in jolokia-access.xml.
     #[arg(long)]
@@ -273,16 +273,6 @@ pub struct WebArguments {
     /// If the embedded server requires client authentication.
     #[arg(long)]
     pub use_client_auth: bool,
-}
-
-impl WebArguments {
-    const HOST: &str = "localhost";
-    const PORT: i32 = 8161;
-
-    /// Whether a flag changes the web server's binding.
-    pub fn is_customised(&self) -> bool {
-        self.http_host != Self::HOST || self.http_port != Self::PORT || self.ssl_key.is_some()
-    }
 }
 
 #[derive(Debug, Args)]

@@ -193,12 +193,7 @@ fn web(plan: &Plan<'_>) -> String {
         &[("uri", &uri), ("ssl", &ssl)],
     );
     let element = filled.trim_end();
-    if web.is_customised() {
-        format!("   <!-- The web server, reachable at this address only. -->\n{element}\n")
-    } else {
-        // As an element it would make every start report a setting that the user never chose.
-        format!("   <!-- This version has no web server.\n{element}\n   -->\n")
-    }
+    format!("   <!-- The web server, reachable at this address only. -->\n{element}\n")
 }
 
 fn profile(plan: &Plan<'_>) -> String {

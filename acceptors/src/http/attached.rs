@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker behind the web server, which is replaced when the broker starts again in the same process.
+
+use std::sync::Arc;
+
+use hind_model::management::{Answer, Caller, Cause, Fault, Query};
+use hind_web::broker::{Broker, Pending};
+use parking_lot::RwLock;
+
+use crate::broker::BrokerHandle;
+use crate::runtime::turn::Turn;
+
+/// Passes queries to the current broker. There is none before the first start and between two starts.
+#[derive(Debug, Default)]
+pub(super) struct Attached {
+    turn: RwLock<Option<Arc<Turn>>>,
+}
+
+impl Attached {
+    pub fn set(&self, broker: Option<&BrokerHandle>) {
+        *self.turn.write() = broker.map(|broker| Arc::clone(broker.turn()));
+    }
+}
+
+impl Broker for Attached {
+    fn query<'a>(&'a self, caller: &'a Caller, query: Query) -> Pending<'a, Result<Answer, Fault>> {
+        let turn = self.turn.read().clone();
+        Box::pin(async move {
+            let turn = turn.ok_or_else(|| Fault::new(Cause::Passive, "Broker is not started"))?;
+            Broker::query(&*turn, caller, query).await
+        })
+    }
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+//! One binding of the web server: its listening sockets and its keys.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_config::security::bootstrap::web::Binding;
+use tokio::net::TcpListener;
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::WebOptions;
+use super::connection::{self, Endpoint, Shared};
+use crate::acceptor::options::AcceptorOptions;
+use crate::acceptor::{registry, tls};
+use crate::logging::catalogue::security;
+
+/// The pause after the system has refused a connection, usually for lack of descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// An open binding. Dropping it closes its port, and each connection after its current response.
+pub(super) struct Listener {
+    /// Scheme, host and the actual port.
+    pub url: String,
+    _closes: DropGuard,
+}
+
+impl Listener {
+    pub fn open(binding: &Binding, options: &WebOptions, shared: &Arc<Shared>) -> io::Result<Self> {
+        let keys = binding
+            .tls
+            .clone()
+            .map(|tls| hind_tls::Server::open(tls, &options.folder));
+        let (keys, warnings) = keys.transpose().map_err(io::Error::other)?.unzip();
+        let address = AcceptorOptions::new("web", &binding.host, binding.port, Vec::new());
+        let sockets = registry::bind(&address, &binding.host)?;
+        let scheme = if keys.is_some() { "https" } else { "http" };
+        let url = format!("{scheme}://{}:{}", binding.host, sockets[0].1.port());
+        for warning in warnings.into_iter().flatten() {
+            security::CERTIFICATE_NOT_VALID.log(warning);
+        }
+        let keys = keys.map(Arc::new);
+        if let Some(keys) = keys.as_ref().filter(|keys| keys.reloads()) {
+            let period = options.web.scan_period;
+            tokio::spawn(tls::refresh_periodically(
+                url.clone(),
+                Arc::downgrade(keys),
+                period,
+            ));
+        }
+        let endpoint = Arc::new(Endpoint {
+            shared: Arc::clone(shared),
+            apps: binding.apps.clone(),
+            tls: keys,
+            closed: CancellationToken::new(),
+        });
+        for (socket, _) in sockets {
+            tokio::spawn(accept(socket, Arc::clone(&endpoint)));
+        }
+        let _closes = endpoint.closed.clone().drop_guard();
+        Ok(Self { url, _closes })
+    }
+}
+
+async fn accept(listener: TcpListener, endpoint: Arc<Endpoint>) {
+    while let Some(accepted) = endpoint.closed.run_until_cancelled(listener.accept()).await {
+        match accepted {
+            Ok((socket, remote)) => connection::admit(socket, remote, &endpoint),
+            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+        }
+        // A displaced connection gives up its descriptor before the next one is accepted.
+        tokio::task::yield_now().await;
+    }
+}

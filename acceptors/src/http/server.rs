@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The web server's main task: it opens and closes the bindings, and logs their addresses.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use hind_config::security::bootstrap::web::AppKind;
+use hind_web::broker::{Broker, Pending};
+use hind_web::console::SAMPLE_PERIOD;
+use hind_web::site::Site;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{MissedTickBehavior, interval, sleep};
+
+use super::connection::Shared;
+use super::listener::Listener;
+use super::request_log::RequestLogger;
+use super::{WebOptions, body};
+use crate::auth::login::LoginChecker;
+use crate::logging::catalogue::web;
+
+/// How often a binding that has failed is tried again.
+const RETRY_PERIOD: Duration = Duration::from_secs(5);
+
+/// A request to the web server's thread.
+pub(super) enum Command {
+    /// Logs the addresses when this has completed with `true`, unless they have been logged.
+    Announce(Pending<'static, bool>),
+    /// Ends the thread.
+    End,
+}
+
+pub(super) struct Server {
+    options: WebOptions,
+    shared: Arc<Shared>,
+    /// One place for each binding, empty while it has failed. No places while the server is stopped.
+    listeners: Vec<Option<Listener>>,
+    is_announced: bool,
+}
+
+impl Server {
+    pub fn new(options: WebOptions, broker: Arc<dyn Broker>) -> Self {
+        let shared = Shared {
+            site: Site::new(options.site.clone(), broker),
+            logins: Arc::new(LoginChecker::new(options.login.clone())),
+            connections: Arc::default(),
+            body_budget: Semaphore::new(body::BUDGET_BYTES),
+            header_bytes_max: options.web.header_bytes_max,
+            request_log: options
+                .web
+                .request_log
+                .clone()
+                .and_then(RequestLogger::start),
+            quota: Default::default(),
+        };
+        Self {
+            options,
+            shared: Arc::new(shared),
+            listeners: Vec::new(),
+            is_announced: false,
+        }
+    }
+
+    pub async fn run(mut self, mut commands: mpsc::UnboundedReceiver<Command>) {
+        tokio::spawn(tick(Arc::clone(&self.shared)));
+        self.start();
+        let mut announcement: Option<Pending<'static, bool>> = None;
+        loop {
+            tokio::select! {
+                command = commands.recv() => match command {
+                    Some(Command::Announce(due)) => announcement = Some(due).filter(|_| !self.is_announced),
+                    Some(Command::End) | None => return,
+                },
+                Some(is_due) = async { Some(announcement.as_mut()?.await) } => {
+                    announcement = None;
+                    self.is_announced = is_due;
+                    self.announce();
+                }
+                () = sleep(RETRY_PERIOD), if self.listeners.iter().any(Option::is_none) => self.open(false),
+            }
+        }
+    }
+
+    fn start(&mut self) {
+        self.listeners
+            .resize_with(self.options.web.bindings.len(), || None);
+        self.open(true);
+    }
+
+    /// Opens the bindings that are not open.
+    fn open(&mut self, logs_failures: bool) {
+        let mut has_opened = false;
+        let places = self.options.web.bindings.iter().zip(&mut self.listeners);
+        for (binding, place) in places.filter(|(_, place)| place.is_none()) {
+            match Listener::open(binding, &self.options, &self.shared) {
+                Ok(listener) => (*place, has_opened) = (Some(listener), true),
+                Err(error) if logs_failures => web::BINDING_FAILED.log(format!(
+                    "Cannot start the web server at {}:{}: {error}. The broker continues without this binding and keeps \
+                     trying; free the port, or correct <web> in bootstrap.xml.",
+                    binding.host, binding.port
+                )),
+                Err(_) => {}
+            }
+        }
+        if has_opened {
+            self.announce();
+        }
+    }
+
+    fn announce(&self) {
+        if !self.is_announced {
+            return;
+        }
+        let (mut servers, mut agents, mut consoles) = (Vec::new(), Vec::new(), Vec::new());
+        for (binding, listener) in self.options.web.bindings.iter().zip(&self.listeners) {
+            let Some(Listener { url, .. }) = listener else {
+                continue;
+            };
+            servers.push(url.clone());
+            for app in &binding.apps {
+                let url = format!("{url}{}", app.path);
+                match app.kind {
+                    AppKind::Console => {
+                        agents.push(format!("{url}/jolokia"));
+                        consoles.push(url);
+                    }
+                    AppKind::Jolokia => agents.push(url),
+                    AppKind::Metrics => {}
+                }
+            }
+        }
+        for (entry, text, urls) in [
+            (web::STARTED, "HTTP Server started at", servers),
+            (
+                web::JOLOKIA_AVAILABLE,
+                "Artemis Jolokia REST API available at",
+                agents,
+            ),
+            (
+                web::CONSOLE_AVAILABLE,
+                "Artemis Console available at",
+                consoles,
+            ),
+        ] {
+            if !urls.is_empty() {
+                entry.log(format!("{text} {}", urls.join(", ")));
+            }
+        }
+    }
+}
+
+async fn tick(shared: Arc<Shared>) {
+    let mut period = interval(SAMPLE_PERIOD);
+    period.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        period.tick().await;
+        shared.site.tick(Instant::now()).await;
+    }
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about the web server.
+
+subject! {
+    "Web server";
+
+    STARTED = AMQ241001, Info,
+        meaning: "The web server listens at these addresses. A single broker logs it when its acceptors are open, too.";
+    JOLOKIA_AVAILABLE = AMQ241002, Info,
+        meaning: "Jolokia answers at these addresses.";
+    STARTING = AMQ241003, Info,
+        meaning: "The web server is starting.";
+    CONSOLE_AVAILABLE = AMQ241004, Info,
+        meaning: "The console answers at these addresses.";
+    STOPPING = AMQ241005, Info,
+        meaning: "A management operation is stopping the web server.";
+    STOPPED = AMQ241006, Info,
+        meaning: "The web server has closed its ports.";
+    BINDING_FAILED = HIND2201, Error,
+        meaning: "The web server cannot listen at an address, or cannot read its key stores. The broker serves its \
+            clients, and tries the binding again every 5 seconds.",
+        action: "Stop the process that uses the port, or correct `<web>` in `bootstrap.xml`.";
+    CONNECTION_LIMIT = HIND2202, Warn,
+        meaning: "The web server has reached its limit of connections. It closes the one that has waited longest for its \
+            client, or refuses the new one if all have a request in progress.",
+        action: "Look for a client that leaks connections, or restrict which hosts can reach the port.";
+    REQUEST_LOG_FAILED = HIND2203, Warn,
+        meaning: "The request log cannot be written. Requests are served, but not logged.",
+        action: "Check the permissions and free space of the directory in `<request-log>`.";
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Starts an instance's web server.
+
+use crate::failure::Failure;
+use crate::instance::Instance;
+use crate::instance::web::WebConfiguration;
+use hind_acceptors::auth::login::{Applicant, Authenticator, LoginOptions, Rejected};
+use hind_acceptors::http::{WebOptions, WebServer};
+use hind_model::security::user::Identity;
+use std::sync::Arc;
+
+/// Stands in for a realm that cannot be loaded.
+struct Closed;
+
+impl Authenticator for Closed {
+    fn check(&self, _: &Applicant) -> Result<Identity, Rejected> {
+        Err(Rejected)
+    }
+}
+
+/// `clients` supplies the size and lifetime of the login cache.
+pub fn start(
+    instance: &Instance,
+    web: &WebConfiguration,
+    clients: &LoginOptions,
+) -> Result<WebServer, Failure> {
+    let authenticator = match &web.realms {
+        Some(realms) => super::all_modules(instance, realms)?,
+        None => Arc::new(Closed),
+    };
+    let login = LoginOptions {
+        authenticator,
+        ..clients.clone()
+    };
+    let options = WebOptions::new(
+        web.web.clone(),
+        web.site.clone(),
+        login,
+        instance.etc.clone(),
+    );
+    WebServer::start(options)
+        .map_err(|error| Failure::new(format!("Cannot start the web server's thread: {error}")))
+}

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The web server's configuration: `<web>` of bootstrap.xml, and Hawtio's properties in the instance's profile.
+
+use crate::instance::configuration::Remark;
+use crate::instance::realms::{self, Realms};
+use crate::instance::{Instance, profile};
+use hind_acceptors::http::{LoginRules, SiteOptions};
+use hind_config::security::bootstrap::Security;
+use hind_config::security::bootstrap::web::{AppKind, Web};
+use hind_config::security::login_config::LoginModule;
+use hind_config::{BrokerProperties, Level};
+use std::time::Duration;
+
+const SESSION_TIMEOUT_SECONDS: u64 = 1800;
+
+/// The settings of an instance's web server.
+#[derive(Debug)]
+pub struct WebConfiguration {
+    pub web: Web,
+    pub site: SiteOptions,
+    /// The console's realm, without guests; `None` if no login can succeed.
+    pub realms: Option<Realms>,
+}
+
+impl WebConfiguration {
+    /// Adds what `web` needs from other files. Their faults are warnings, because the broker can serve its clients anyway.
+    pub fn load(
+        instance: &Instance,
+        properties: &[BrokerProperties],
+        security: &Security,
+        web: Web,
+        notes: &mut Vec<Remark>,
+    ) -> Self {
+        let login = login_rules(instance);
+        let mut apps = web.bindings.iter().flat_map(|binding| &binding.apps);
+        let has_logins = login.enabled && apps.any(|app| app.kind != AppKind::Metrics);
+        if has_logins && login.roles.as_ref().is_some_and(Vec::is_empty) {
+            let text = "HAWTIO_ROLES is not set, so no user can log in to the console or Jolokia; set it to a role";
+            notes.push(Remark::about(&instance.etc.join("artemis.profile"), text));
+        }
+        let realms = has_logins.then(|| console_realm(instance, properties, security, notes));
+        let site = SiteOptions {
+            login,
+            root_redirect: web.root_redirect.clone(),
+        };
+        let realms = realms.flatten();
+        Self { web, site, realms }
+    }
+
+    /// The address of the first console.
+    pub fn console_url(&self) -> Option<String> {
+        self.web.bindings.iter().find_map(|binding| {
+            let app = binding
+                .apps
+                .iter()
+                .find(|app| app.kind == AppKind::Console)?;
+            let scheme = if binding.tls.is_some() {
+                "https"
+            } else {
+                "http"
+            };
+            Some(format!(
+                "{scheme}://{}:{}{}",
+                binding.host, binding.port, app.path
+            ))
+        })
+    }
+}
+
+/// `hawtio.realm`, or else the realm of the broker's clients. As in Artemis, it applies even if security is disabled.
+fn console_realm(
+    instance: &Instance,
+    properties: &[BrokerProperties],
+    security: &Security,
+    notes: &mut Vec<Remark>,
+) -> Option<Realms> {
+    let named = hawtio(instance, "realms").or_else(|| hawtio(instance, "realm"));
+    let named = named.and_then(|names| list(names).into_iter().next());
+    let named = named.map(|domain| Security::Domains {
+        domain,
+        certificate_domain: None,
+    });
+    let security = named.as_ref().unwrap_or(security);
+    match realms::load(instance, properties, security, std::iter::empty(), notes) {
+        Ok(mut realms) => {
+            // A guest module would admit a wrong password, usually with the administrator's role.
+            for realm in std::iter::once(&mut realms.first).chain(&mut realms.certificates) {
+                realm
+                    .entries
+                    .retain(|entry| !matches!(entry.module, LoginModule::Guest(_)));
+            }
+            Some(realms)
+        }
+        Err(problems) => {
+            notes.extend(problems.into_iter().map(|problem| Remark {
+                text: format!(
+                    "{}; no user can log in to the console or Jolokia",
+                    problem.text
+                ),
+                level: Level::Warn,
+                ..problem
+            }));
+            None
+        }
+    }
+}
+
+fn login_rules(instance: &Instance) -> LoginRules {
+    let defined = hawtio(instance, "roles").or_else(|| hawtio(instance, "role"));
+    let assigned = || profile::variable(&instance.etc, &["HAWTIO_ROLES", "HAWTIO_ROLE"]);
+    let roles = match defined
+        .map(str::to_owned)
+        .or_else(assigned)
+        .as_deref()
+        .map(list)
+    {
+        Some(roles) if roles.is_empty() || roles.iter().any(|role| role == "*") => None,
+        roles => Some(roles.unwrap_or_default()),
+    };
+    let seconds = hawtio(instance, "sessionTimeout").and_then(|it| it.parse().ok());
+    let seconds = seconds.filter(|seconds| *seconds > 0);
+    LoginRules {
+        enabled: !hawtio(instance, "authenticationEnabled")
+            .is_some_and(|it| it.eq_ignore_ascii_case("false")),
+        roles,
+        idle_timeout: Duration::from_secs(seconds.unwrap_or(SESSION_TIMEOUT_SECONDS)),
+    }
+}
+
+fn hawtio<'a>(instance: &'a Instance, name: &str) -> Option<&'a str> {
+    instance.definitions.get(&format!("hawtio.{name}"))
+}
+
+fn list(text: &str) -> Vec<String> {
+    let words = text
+        .split(',')
+        .map(str::trim)
+        .filter(|word| !word.is_empty());
+    words.map(str::to_owned).collect()
+}

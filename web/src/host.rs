@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What the site needs from the server around it: the facts of a connection, the login modules and randomness.
+
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use hind_config::security::bootstrap::web::App;
+use hind_model::security::user::{Credentials, Identity};
+
+use crate::broker::Pending;
+
+/// The server's services for one connection.
+pub trait Host: Send + Sync {
+    /// Asks the login modules, with the connection's certificate if it has one. `None` if they refuse.
+    fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>>;
+
+    /// Audits a successful login to the console.
+    fn admitted(&self, identity: &Identity);
+
+    /// Audits a failed login, and completes when the refusal may be sent.
+    fn refused<'a>(&'a self, user: Option<&'a str>, reason: &'a str) -> Pending<'a, ()>;
+
+    /// An unpredictable number; `None` if the system has no randomness.
+    fn random(&self) -> Option<u128>;
+}
+
+/// How a request has arrived.
+#[derive(Clone, Copy)]
+pub struct Arrival<'a> {
+    /// The server's services.
+    pub host: &'a dyn Host,
+    /// The applications of the binding.
+    pub apps: &'a [App],
+    /// The client's address.
+    pub remote: SocketAddr,
+    /// Whether the connection uses TLS.
+    pub is_tls: bool,
+    /// Whether the client has presented a certificate that a login module reads.
+    pub has_certificate: bool,
+    /// The time.
+    pub now: Instant,
+}
+
+impl std::fmt::Debug for Arrival<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Arrival").field(&self.remote).finish()
+    }
+}

@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routes a request to Jolokia, the metrics, a health check or the console.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Instant;
+
+use hind_config::security::bootstrap::web::{App, AppKind};
+use hind_model::management::Caller;
+use hind_model::security::user::Identity;
+use http::{Method, StatusCode};
+
+use crate::broker::{Broker, Management};
+use crate::console::{self, Console, Visit};
+use crate::host::Arrival;
+use crate::login::{self, Admission, LoginRules, Logins};
+use crate::{Request, Response, reply, security};
+
+/// The settings of a [`Site`].
+#[derive(Clone, Debug)]
+pub struct SiteOptions {
+    /// Who may log in.
+    pub login: LoginRules,
+    /// `rootRedirectLocation`.
+    pub root_redirect: Option<String>,
+}
+
+/// Everything that the web server serves. All bindings share one.
+pub struct Site {
+    broker: Arc<dyn Broker>,
+    logins: Logins,
+    root_redirect: Option<String>,
+    console: Console,
+}
+
+impl std::fmt::Debug for Site {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Site").finish_non_exhaustive()
+    }
+}
+
+/// The destination of a request.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Route<'a> {
+    Health,
+    Metrics,
+    /// With the raw path below the agent's.
+    Jolokia(&'a str),
+    /// With the console's path, and the raw path below it.
+    Console(&'a str, &'a str),
+    Root,
+    Unknown,
+}
+
+impl Site {
+    /// A site without sessions.
+    pub fn new(options: SiteOptions, broker: Arc<dyn Broker>) -> Self {
+        Self {
+            broker,
+            logins: Logins::new(options.login),
+            root_redirect: options.root_redirect,
+            console: Console::default(),
+        }
+    }
+
+    /// Answers a request. The server passes this response, and its own refusals, to [`security::add_headers`].
+    pub async fn handle(&self, request: &Request, arrival: &Arrival<'_>) -> Response {
+        let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
+        match route(arrival.apps, request.uri().path()) {
+            Route::Jolokia(path) => self.jolokia(request, arrival, path).await,
+            Route::Console(base, path) => self.console(request, arrival, base, path).await,
+            Route::Unknown => reply::not_found(),
+            _ if !is_read => reply::only_methods("GET, HEAD"),
+            Route::Health | Route::Metrics => reply::not_found(),
+            Route::Root => self.root(),
+        }
+    }
+
+    /// Samples the charts and ends expired sessions. Call it every [`console::SAMPLE_PERIOD`].
+    pub async fn tick(&self, now: Instant) {
+        self.logins.expire(now);
+        let caller = caller(Identity::default(), (Ipv4Addr::LOCALHOST, 0).into());
+        self.console.sample(self.management(&caller)).await;
+    }
+
+    fn management<'a>(&'a self, caller: &'a Caller) -> Management<'a> {
+        let broker = &*self.broker;
+        Management { broker, caller }
+    }
+
+    fn root(&self) -> Response {
+        match self.root_redirect.as_deref() {
+            Some(url) if url.contains("://") => reply::redirect(StatusCode::FOUND, url),
+            Some(path) => reply::redirect(
+                StatusCode::FOUND,
+                &format!("/{}", path.trim_start_matches('/')),
+            ),
+            None => reply::not_found(),
+        }
+    }
+
+    async fn jolokia(&self, request: &Request, arrival: &Arrival<'_>, _path: &str) -> Response {
+        // A browser adds cached Basic credentials and its certificate to the requests of any site.
+        if security::is_foreign(request) {
+            return login::forged();
+        }
+        let Some(_identity) = self.logins.basic(request, arrival).await else {
+            return login::forbidden();
+        };
+        reply::not_found()
+    }
+
+    async fn console(
+        &self,
+        request: &Request,
+        arrival: &Arrival<'_>,
+        base: &str,
+        path: &str,
+    ) -> Response {
+        if path.is_empty() {
+            return reply::redirect(StatusCode::MOVED_PERMANENTLY, &format!("{base}/"));
+        }
+        if let Some(asset) = console::asset(path) {
+            return asset;
+        }
+        let (identity, token) = match self.logins.visit(request, arrival, base, path).await {
+            Admission::Admitted(identity, token) => (identity, token),
+            Admission::Answered(response) => return response,
+        };
+        let caller = caller(identity, arrival.remote);
+        let (user, token) = (&*caller.identity.user, &*token);
+        let visit = Visit { user, token, base };
+        self.console
+            .handle(self.management(&caller), request, path, &visit)
+            .await
+    }
+}
+
+fn caller(identity: Identity, remote: SocketAddr) -> Caller {
+    Caller {
+        identity,
+        remote,
+        needs_permission: false,
+    }
+}
+
+/// The health checks and `/metrics` are on every binding. Of the applications, the one with the longest path wins.
+fn route<'a>(apps: &'a [App], path: &'a str) -> Route<'a> {
+    match path.strip_suffix('/').unwrap_or(path) {
+        "/livez" | "/readyz" | "/healthz" => return Route::Health,
+        "/metrics" => return Route::Metrics,
+        _ => {}
+    }
+    let matching = apps
+        .iter()
+        .filter_map(|app| Some((app, below(path, &app.path)?)));
+    match matching.min_by_key(|(_, rest)| rest.len()) {
+        Some((app, rest)) => match (app.kind, below(rest, "/jolokia")) {
+            (AppKind::Metrics, _) => Route::Metrics,
+            (AppKind::Jolokia, _) => Route::Jolokia(rest),
+            (AppKind::Console, Some(rest)) => Route::Jolokia(rest),
+            (AppKind::Console, None) => Route::Console(&app.path, rest),
+        },
+        None if path == "/" => Route::Root,
+        None => Route::Unknown,
+    }
+}
+
+/// What follows `base` in `path`: nothing, or text that starts with a slash.
+fn below<'a>(path: &'a str, base: &str) -> Option<&'a str> {
+    let rest = path.strip_prefix(base)?;
+    (rest.is_empty() || rest.starts_with('/')).then_some(rest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_goes_to_the_application_with_the_longest_matching_path() {
+        let app = |kind, path: &str| App {
+            kind,
+            path: path.to_owned(),
+        };
+        let apps = [
+            app(AppKind::Console, "/console"),
+            app(AppKind::Metrics, "/console/m"),
+            app(AppKind::Jolokia, "/j"),
+        ];
+        for (path, expected) in [
+            ("/", Route::Root),
+            ("/readyz", Route::Health),
+            ("/metrics/", Route::Metrics),
+            ("/console/m", Route::Metrics),
+            ("/console", Route::Console("/console", "")),
+            ("/console/jolokias", Route::Console("/console", "/jolokias")),
+            ("/console/jolokia", Route::Jolokia("")),
+            ("/console/jolokia/read/a%20b", Route::Jolokia("/read/a%20b")),
+            ("/j/version", Route::Jolokia("/version")),
+            ("/consoles", Route::Unknown),
+        ] {
+            assert_eq!(route(&apps, path), expected, "{path}");
+        }
+        assert_eq!(route(&[], "/console/jolokia"), Route::Unknown);
+    }
+}
