@@ -14,7 +14,7 @@ const BATCH_TIME: Duration = Duration::from_micros(250);
 /// After this long without a read, the input below the mark is read, too.
 const READ_TIMEOUT: Duration = Duration::from_millis(1);
 /// Coalescing starts after this many reads within [`READ_TIMEOUT`].
-const READS: u8 = 16;
+const READS: u8 = 8;
 /// Coalescing does not start for this long after the broker has written to the client.
 const AFTER_OUTPUT: Duration = Duration::from_millis(50);
 /// A client that does not reach the mark once may be waiting for its messages on another connection. Coalescing then does
@@ -131,9 +131,9 @@ mod tests {
         let mut coalescing = Coalescing::default();
         assert_eq!(
             stream(&mut coalescing, 0..1_000, 25, 400),
-            Some((400, 4_000))
+            Some((200, 4_000))
         );
-        assert_eq!(coalescing.deadline(), Some(at(1_400)));
+        assert_eq!(coalescing.deadline(), Some(at(1_200)));
         assert_eq!(stream(&mut coalescing, 650..2_000, 250, 4_000), None);
         assert_eq!(coalescing.expire(at(2_899)), None);
         assert_eq!(coalescing.expire(at(2_900)), Some(1));
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn slow_input_and_large_reads_are_not_coalesced() {
         let mut coalescing = Coalescing::default();
-        assert_eq!(stream(&mut coalescing, 0..1_000_000, 100, 100), None);
+        assert_eq!(stream(&mut coalescing, 0..1_000_000, 150, 100), None);
         let mut coalescing = Coalescing::default();
         assert_eq!(stream(&mut coalescing, 0..1_000_000, 20, 65_536), None);
         let mut coalescing = Coalescing::default();
