@@ -210,7 +210,8 @@ pub enum UploadCommand {
     Append(Bytes),
     /// Ends the body. `Done` follows when it is written and, if `durable`, synced.
     End {
-        /// Whether the body must survive a crash: its message is durable, or may be prepared in an XA branch.
+        /// Whether the body must survive a crash: its message is durable, or is sent in a transaction. A prepared
+        /// branch and a large commit store non-durable messages, too.
         durable: bool,
         /// Returned with the reply.
         ticket: Ticket,

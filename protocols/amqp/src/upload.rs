@@ -129,8 +129,9 @@ impl Upload {
     }
 
     /// Ends the upload after the last transfer.
-    pub fn end(&mut self, request: Request, cx: &mut Context<'_>) {
-        cx.submit(self.window.end(self.message.durable, request.ticket()));
+    pub fn end(&mut self, request: Request, is_transacted: bool, cx: &mut Context<'_>) {
+        let durable = self.message.durable || is_transacted;
+        cx.submit(self.window.end(durable, request.ticket()));
     }
 
     /// Whether the last body section is complete, and the bytes after it are valid sections.

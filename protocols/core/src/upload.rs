@@ -120,8 +120,7 @@ impl Session {
         if upload.refusal.is_some() || upload.size == 0 {
             return self.uploaded(cx);
         }
-        // A prepared branch survives a crash even if its message is not durable, so the body must too.
-        let durable = upload.message.durable || self.mode.xa;
+        let durable = upload.message.durable || self.mode.xa || !self.mode.auto_commit_sends;
         let ticket = cx.ticket(&self.channel, Expected::Upload);
         cx.submit(upload.window.end(durable, ticket));
     }

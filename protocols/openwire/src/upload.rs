@@ -28,7 +28,7 @@ pub(crate) struct Target {
     pub id: UploadId,
     pub session: SessionId,
     pub address: Address,
-    /// The body must survive a crash: its message is persistent, or part of an XA branch.
+    /// The body must survive a crash: its message is persistent, or part of a transaction.
     pub durable: bool,
     /// For the replies to the beginning and the end of the upload.
     pub tickets: [Ticket; 2],

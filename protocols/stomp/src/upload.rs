@@ -38,7 +38,8 @@ impl Upload {
 
     /// Completes the body. The engine answers `ticket` when it is on the disk.
     pub fn end(&mut self, ticket: Ticket) -> Command {
-        self.window.end(self.send.message.durable, ticket)
+        let durable = self.send.message.durable || self.send.transaction.is_some();
+        self.window.end(durable, ticket)
     }
 
     /// The message to send, now that its body is on the disk.

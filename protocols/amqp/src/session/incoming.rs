@@ -350,7 +350,8 @@ impl Session {
                 )
             }
             Content::Upload(upload) if upload.is_whole() => {
-                upload.end(Request::Upload(channel, handle), cx);
+                let is_transacted = partial.transaction.is_some();
+                upload.end(Request::Upload(channel, handle), is_transacted, cx);
                 receiver.partial = Some(partial);
                 Ok(())
             }

@@ -9,7 +9,7 @@ use hind_model::time::Now;
 
 use super::{Connection, State};
 use crate::client::Client;
-use crate::codec::{Command, Message, TransactionId};
+use crate::codec::{Command, Message};
 use crate::context::Context;
 use crate::refusal::{MESSAGE_FORMAT, throwable};
 use crate::upload::{Failure, Target, Upload};
@@ -124,7 +124,7 @@ fn target(client: &mut Client, head: &Message, cx: &mut Context<'_>) -> Option<T
         id: UploadId(first),
         session: client.sessions.root,
         address: address.clone(),
-        durable: head.persistent || matches!(head.transaction_id, Some(TransactionId::Xa(_))),
+        durable: head.persistent || head.transaction_id.is_some(),
         tickets: [Ticket(first), Ticket(first + 1)],
     })
 }

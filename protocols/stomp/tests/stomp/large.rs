@@ -119,6 +119,22 @@ fn stomp_1_2_a_large_body_is_uploaded_as_it_arrives_wherever_it_is_cut() {
     }
 }
 
+/// A large commit stores its non-durable messages, and would find an unsynced body damaged after a power loss.
+#[test]
+fn a_non_durable_body_is_synced_only_in_a_transaction() {
+    for (header, is_synced) in [("", false), ("transaction:t\n", true)] {
+        let mut driver = connected();
+        let body = "x".repeat(FROM);
+        let send = format!("SEND\ndestination:q\n{header}content-length:{FROM}\n\n{body}\0");
+        driver.writes(format!("BEGIN\ntransaction:t\n\n\0{send}").as_bytes());
+        let ends = driver.asked().into_iter().filter_map(|it| match it {
+            Command::Upload(_, UploadCommand::End { durable, .. }) => Some(durable),
+            _ => None,
+        });
+        assert_eq!(Vec::from_iter(ends), [is_synced]);
+    }
+}
+
 #[test]
 fn a_body_below_the_limit_is_not_uploaded() {
     for length in ["", "content-length:999\n"] {
