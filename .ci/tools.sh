@@ -30,7 +30,7 @@ cached() {
 install_packages() {
     local entry packages=()
     for entry in etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
-        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go; do
+        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go chromium:chromium prometheus:prometheus; do
         command -v "${entry%:*}" >/dev/null || packages+=("${entry#*:}")
     done
     if ((${#packages[@]} == 0)); then return; fi

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The examples of the README and of docs/clients.md work as typed, against the instance that `hind` makes without arguments."""
 
+import json
 import os
 import re
 import shutil
@@ -10,10 +11,11 @@ import sys
 import time
 from contextlib import suppress
 from pathlib import Path
+from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
-from broker import ACTIVE, DEFAULT_PORTS, can_bind, die_with_parent, ports_at, wait_until
+from broker import ACTIVE, DEFAULT_PORTS, WEB_STARTED, basic, can_bind, die_with_parent, ports_at, wait_until
 from raw_stomp import RawStomp
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -55,7 +57,7 @@ def require_free(ports):
 @pytest.fixture
 def default_instance(hind, tmp_path):
     """Runs `hind` without arguments, and returns the path of its output."""
-    require_free(DEFAULT_PORTS.values())
+    require_free(ports_at(0))
     log = tmp_path / "hind.log"
     with log.open("wb") as file:
         process = subprocess.Popen([hind], cwd=tmp_path, stdin=subprocess.DEVNULL, stdout=file, stderr=file, preexec_fn=die_with_parent)
@@ -74,6 +76,14 @@ def assert_no_notes(log):
 
 def test_the_default_instance_starts_without_notes(default_instance):
     assert_no_notes(default_instance.read_text(encoding="utf-8"))
+
+
+def test_the_default_instance_prints_a_login_that_works(default_instance):
+    wait_until(lambda: WEB_STARTED in default_instance.read_text(encoding="utf-8"))
+    url, user, password = re.search(r"Console: (\S+) \(user (\w+), password (\w+)\)", default_instance.read_text(encoding="utf-8")).groups()
+    request = Request(f"{url}/jolokia/version", headers={"Authorization": basic(user, password), "Origin": "http://localhost"})
+    with build_opener(ProxyHandler({})).open(request, timeout=10) as response:
+        assert json.load(response)["status"] == 200
 
 
 def test_a_created_instance_starts_without_notes(broker):
