@@ -21,7 +21,8 @@ use crate::broker::paging::{self, Limits};
 use crate::broker::plugins::BrokerPlugins;
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
-    address_settings, cluster_connections, diverts, ha_policy, lone_pair, network_check, plugins,
+    address_settings, cluster_connections, diverts, ha_policy, lone_pair, metrics, network_check,
+    plugins,
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
@@ -118,6 +119,7 @@ pub(crate) fn read(
 ) -> Settings {
     let codec = Codec::read(core, variables, findings);
     let plugins = plugins::read(core, findings);
+    metrics::check(core, findings);
     let mut reader = Reader::new(Some(core), "", findings);
     let name = reader.text("name", "localhost");
     let persistence_enabled = reader.bool("persistence-enabled", true);

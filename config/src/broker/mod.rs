@@ -15,6 +15,7 @@ pub mod lock_coordinators;
 pub(crate) mod lock_service;
 pub mod lone_pair;
 pub(crate) mod management;
+pub(crate) mod metrics;
 pub mod network_check;
 pub(crate) mod node;
 pub mod paging;

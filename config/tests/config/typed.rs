@@ -435,6 +435,26 @@ fn a_setting_without_effect_is_noted_with_its_line() {
 }
 
 #[test]
+fn only_a_metrics_plugin_that_is_not_replaced_by_the_web_server_is_warned_of() {
+    let warns = |class: &str| {
+        let forms = [
+            format!("<metrics><uptime>true</uptime><plugin class-name=\"{class}\"/></metrics>"),
+            format!("<metrics-plugin class-name=\"{class}\"/>"),
+        ];
+        forms.map(|form| notes(&form).iter().any(|note| note.starts_with("Warn")))
+    };
+    assert_eq!(
+        warns("com.redhat.ArtemisPrometheusMetricsPlugin"),
+        [false; 2]
+    );
+    assert_eq!(
+        warns("hu.lpapi.artemis.metrics.PrometheusMetricsPlugin"),
+        [true; 2]
+    );
+    assert_eq!(warns("org.example.StatsdPlugin"), [true; 2]);
+}
+
+#[test]
 fn unsupported_elements_are_still_validated() {
     assert_eq!(
         errors("<bridges><bridge name=\"b\"><queue-nam>q</queue-nam></bridge></bridges>"),
