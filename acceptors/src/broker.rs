@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use hind_ha::input::Input;
+use hind_web::status::Monitor;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
@@ -32,6 +33,7 @@ use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
+use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::trim::trim_when_worthwhile;
 use crate::system::allocator;
 use crate::system::clock::Clock;
@@ -49,6 +51,7 @@ pub struct Broker;
 pub struct BrokerHandle {
     runtime: Option<Runtime>,
     turn: Arc<Turn>,
+    pub(crate) monitor: Arc<BrokerMonitor>,
     addresses: watch::Receiver<Vec<(String, SocketAddr)>>,
     ended: watch::Receiver<Option<Ending>>,
     disks: Arc<Disks>,
@@ -116,6 +119,7 @@ impl Broker {
             started.map_err(failing("the critical analyzer cannot be started"))?;
         }
         let supervisor = Supervisor::new(options, context, kept, address_sender, began);
+        let monitor = Arc::clone(&supervisor.monitor);
         let timer = Arc::clone(&turn);
         tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
         tokio::spawn(async move { timer.keep_time().await });
@@ -137,6 +141,7 @@ impl Broker {
         Ok(BrokerHandle {
             runtime: Some(runtime),
             turn,
+            monitor,
             addresses,
             ended,
             disks,
@@ -335,6 +340,11 @@ impl BrokerHandle {
         self.runtime
             .as_ref()
             .map(|runtime| runtime.block_on(future))
+    }
+
+    /// The broker's status and health, which can be read at any time.
+    pub fn monitor(&self) -> Arc<dyn Monitor> {
+        self.monitor.clone()
     }
 
     /// Access to the node, for a program that embeds the broker.

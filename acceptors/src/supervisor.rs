@@ -4,6 +4,7 @@
 pub mod analyzer;
 pub mod deferred;
 pub mod markers;
+pub(crate) mod monitor;
 pub mod network;
 pub(crate) mod state_report;
 pub(crate) mod trim;
@@ -37,6 +38,7 @@ use crate::options::{AcceptorOptions, BrokerOptions};
 use crate::startup::disks::Disks;
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::supervisor::markers::Marker;
+use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::watchdog::Watchdog;
 use crate::system::allocator;
 use crate::system::signals::Signals;
@@ -66,6 +68,7 @@ pub struct Supervisor {
     connections: TaskTracker,
     announcer: Announcer,
     watchdog: Watchdog,
+    pub(crate) monitor: Arc<BrokerMonitor>,
     disks: Arc<Disks>,
     arbiter: Option<ArbiterClient>,
     store: Option<Arc<StoreLock>>,
@@ -114,6 +117,7 @@ impl Supervisor {
             },
             connections,
             watchdog: Watchdog::default(),
+            monitor: Arc::new(BrokerMonitor::new(&options, &context, &disks)),
             options,
             context,
             disks,
@@ -223,19 +227,20 @@ impl Supervisor {
                 self.context.serves.send_replace(false);
                 self.acceptors.close().await;
                 self.acceptors.disconnect_after(self.options.stop_grace);
+                self.monitor.set_stopping();
             }
             DeferredEffect::Door(HostCommand::Start(acceptor)) => {
                 let result = self.acceptors.start(&acceptor);
                 let lines = result.unwrap_or_else(|line| vec![line]);
                 lines.iter().for_each(Line::log);
-                self.addresses.send_replace(self.acceptors.addresses());
+                self.publish_acceptors();
             }
             DeferredEffect::Door(HostCommand::Stop(acceptor)) => {
                 /// Time for the reply to reach a management client that uses this very acceptor.
                 const GRACE: Duration = Duration::from_millis(100);
                 let line = self.acceptors.stop(&acceptor, GRACE).await;
                 line.iter().for_each(Line::log);
-                self.addresses.send_replace(self.acceptors.addresses());
+                self.publish_acceptors();
             }
             DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
                 self.coordinators.want(&name, wanted)
@@ -306,10 +311,7 @@ impl Supervisor {
         }
         if !self.acceptors.is_open() {
             match self.acceptors.open() {
-                Ok(lines) => {
-                    lines.iter().for_each(Line::log);
-                    self.addresses.send_replace(self.acceptors.addresses());
-                }
+                Ok(lines) => lines.iter().for_each(Line::log),
                 Err(line) => {
                     line.log();
                     self.failed = true;
@@ -317,7 +319,14 @@ impl Supervisor {
                 }
             }
         }
+        self.publish_acceptors();
         self.disks.fill_pool();
+    }
+
+    fn publish_acceptors(&self) {
+        let is_open = self.acceptors.is_open() && *self.context.serves.borrow();
+        self.monitor.set_acceptors(self.acceptors.states(), is_open);
+        self.addresses.send_replace(self.acceptors.addresses());
     }
 
     /// Removes and adds acceptors after a reload.
@@ -336,7 +345,7 @@ impl Supervisor {
             let lines = result.unwrap_or_else(|line| vec![line]);
             lines.iter().for_each(Line::log);
         }
-        self.addresses.send_replace(self.acceptors.addresses());
+        self.publish_acceptors();
     }
 
     /// Opens the acceptors of a lock coordinator while it holds its lock, and closes them otherwise.
@@ -355,7 +364,7 @@ impl Supervisor {
             };
             lines.iter().for_each(Line::log);
         }
-        self.addresses.send_replace(self.acceptors.addresses());
+        self.publish_acceptors();
     }
 
     /// Carries out a request of the node about the shared store and its lock.
@@ -389,6 +398,7 @@ impl Supervisor {
     }
 
     async fn request_stop(&mut self, stop_deadline: &mut Option<tokio::time::Instant>) {
+        self.monitor.set_stopping();
         self.is_network_unhealthy = false;
         if stop_deadline.is_some() || self.begin_graceful_shutdown().await {
             return;
@@ -451,6 +461,11 @@ impl Supervisor {
         }
         if self.is_disk_full {
             self.scan();
+        } else if self.monitor.wants_disk_usage()
+            && let Ok(usage) = self.options.fullest_disk.measure(&self.options.directories)
+        {
+            // Health is newer than `disk-scan-period`. The next scan logs a failure.
+            self.monitor.set_disk(usage);
         }
     }
 
@@ -473,6 +488,7 @@ impl Supervisor {
         let fullest = self.options.fullest_disk;
         let usage = fullest.measure(&self.options.directories)?;
         self.announcer.disk = Some(usage);
+        self.monitor.set_disk(usage);
         let usage = self
             .options
             .disk_scan_period
@@ -486,6 +502,7 @@ impl Supervisor {
     async fn shut_down(&mut self, ending: Ending) {
         /// Time for the clients to read the broker's close frames.
         const GRACE: Duration = Duration::from_secs(2);
+        self.monitor.set_stopping();
         self.acceptors.close().await;
         self.coordinators.end().await;
         if let Some(store) = &self.store {

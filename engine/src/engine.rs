@@ -13,6 +13,7 @@ mod reload;
 mod scan;
 mod send;
 mod session;
+pub mod summary;
 
 use std::collections::BTreeSet;
 

@@ -23,6 +23,7 @@ pub mod query;
 pub mod quorum;
 pub mod replication;
 pub mod shared_store;
+pub mod status;
 
 pub use hind_model::ha::{cluster, connector, policy};
 pub use node::{Node, Seed, Settings};

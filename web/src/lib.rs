@@ -6,8 +6,10 @@
 pub mod broker;
 pub mod console;
 mod cookies;
+pub mod health;
 pub mod host;
 pub mod login;
+pub mod metrics;
 pub mod reply;
 pub mod security;
 mod session;

@@ -12,8 +12,11 @@ use http::{Method, StatusCode};
 
 use crate::broker::{Broker, Management};
 use crate::console::{self, Console, Visit};
+use crate::health::{self, Probe};
 use crate::host::Arrival;
 use crate::login::{self, Admission, LoginRules, Logins};
+use crate::metrics::Metrics;
+use crate::status::Monitor;
 use crate::{Request, Response, reply, security};
 
 /// The settings of a [`Site`].
@@ -28,6 +31,8 @@ pub struct SiteOptions {
 /// Everything that the web server serves. All bindings share one.
 pub struct Site {
     broker: Arc<dyn Broker>,
+    monitor: Arc<dyn Monitor>,
+    metrics: Metrics,
     logins: Logins,
     root_redirect: Option<String>,
     console: Console,
@@ -42,7 +47,7 @@ impl std::fmt::Debug for Site {
 /// The destination of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Route<'a> {
-    Health,
+    Health(Probe),
     Metrics,
     /// With the raw path below the agent's.
     Jolokia(&'a str),
@@ -54,9 +59,11 @@ enum Route<'a> {
 
 impl Site {
     /// A site without sessions.
-    pub fn new(options: SiteOptions, broker: Arc<dyn Broker>) -> Self {
+    pub fn new(options: SiteOptions, broker: Arc<dyn Broker>, monitor: Arc<dyn Monitor>) -> Self {
         Self {
             broker,
+            monitor,
+            metrics: Metrics::default(),
             logins: Logins::new(options.login),
             root_redirect: options.root_redirect,
             console: Console::default(),
@@ -71,7 +78,8 @@ impl Site {
             Route::Console(base, path) => self.console(request, arrival, base, path).await,
             Route::Unknown => reply::not_found(),
             _ if !is_read => reply::only_methods("GET, HEAD"),
-            Route::Health | Route::Metrics => reply::not_found(),
+            Route::Health(probe) => health::handle(probe, &self.monitor.status()),
+            Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),
         }
     }
@@ -86,6 +94,16 @@ impl Site {
     fn management<'a>(&'a self, caller: &'a Caller) -> Management<'a> {
         let broker = &*self.broker;
         Management { broker, caller }
+    }
+
+    /// A scrape has no user, so the rules of management.xml do not apply.
+    async fn metrics(&self, request: &Request, arrival: &Arrival<'_>) -> Response {
+        let caller = caller(Identity::default(), arrival.remote);
+        let (broker, caller) = (&*self.broker, &caller);
+        let management = Management { broker, caller };
+        self.metrics
+            .handle(management, &*self.monitor, request)
+            .await
     }
 
     fn root(&self) -> Response {
@@ -146,10 +164,12 @@ fn caller(identity: Identity, remote: SocketAddr) -> Caller {
 
 /// The health checks and `/metrics` are on every binding. Of the applications, the one with the longest path wins.
 fn route<'a>(apps: &'a [App], path: &'a str) -> Route<'a> {
-    match path.strip_suffix('/').unwrap_or(path) {
-        "/livez" | "/readyz" | "/healthz" => return Route::Health,
-        "/metrics" => return Route::Metrics,
-        _ => {}
+    let bare = path.strip_suffix('/').unwrap_or(path);
+    if let Some(probe) = Probe::at(bare) {
+        return Route::Health(probe);
+    }
+    if bare == "/metrics" {
+        return Route::Metrics;
     }
     let matching = apps
         .iter()
@@ -189,7 +209,7 @@ mod tests {
         ];
         for (path, expected) in [
             ("/", Route::Root),
-            ("/readyz", Route::Health),
+            ("/readyz", Route::Health(Probe::Ready)),
             ("/metrics/", Route::Metrics),
             ("/console/m", Route::Metrics),
             ("/console", Route::Console("/console", "")),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use hind_web::status::{self, AcceptorState};
 use parking_lot::Mutex;
 use socket2::{Domain, Socket, Type};
 use tokio::net::TcpListener;
@@ -240,6 +241,22 @@ impl Acceptors {
     /// Disconnects the remaining clients after `grace`. A client that does not read would never see the broker's close frame.
     pub fn disconnect_after(&self, grace: Duration) {
         self.closing.disconnect_after(grace);
+    }
+
+    /// Each acceptor, and whether it takes clients.
+    pub(crate) fn states(&self) -> Vec<status::Acceptor> {
+        let with_state = |acceptor: &Arc<Acceptor>| {
+            let options = &acceptor.options;
+            let listens = self.open.iter().any(|open| open.name == options.name);
+            let state = match acceptor.stopped.load(Ordering::Relaxed) {
+                false if listens => AcceptorState::Open,
+                true if options.lock.is_some() => AcceptorState::Inactive,
+                _ => AcceptorState::Down,
+            };
+            let name = options.name.as_str().into();
+            status::Acceptor { name, state }
+        };
+        self.all.iter().map(with_state).collect()
     }
 
     /// Where clients are accepted now: acceptor name and address.

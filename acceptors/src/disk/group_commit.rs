@@ -33,6 +33,7 @@ use tokio::runtime::Handle;
 use super::bulk::BulkQueue;
 use super::pace::Pace;
 use super::parking::Parking;
+use crate::system::latencies::Latencies;
 
 #[doc(hidden)]
 pub use crate::compat::group_commit::*;
@@ -82,6 +83,8 @@ struct Inner {
     /// How often workers have taken the disk.
     worker_rounds: u64,
     pace: Pace,
+    /// The durations of the rounds that had a sync.
+    syncs: Latencies,
     wait: Wait,
     closed: bool,
     /// A round panicked, so no more requests are executed.
@@ -198,6 +201,7 @@ impl DiskQueue {
                 worker_rounds: 0,
                 turns_without_requests: 0,
                 pace: Pace::new(longest_wait, fast),
+                syncs: Latencies::default(),
                 wait: Wait::None,
                 closed: false,
                 broken: false,
@@ -267,6 +271,11 @@ impl DiskQueue {
         self.inner.lock().taken.map(|taken| taken.elapsed())
     }
 
+    /// The durations of the rounds that had a sync.
+    pub(crate) fn syncs(&self) -> Latencies {
+        self.inner.lock().syncs
+    }
+
     /// Ends the disk thread once everything queued is done.
     pub fn close(&self) {
         self.inner.lock().closed = true;
@@ -327,6 +336,9 @@ impl DiskQueue {
         let mut inner = self.inner.lock();
         let waiting = inner.sync_requests;
         inner.pace.learn(taken.sync_requests, waiting, took);
+        if taken.sync_requests > 0 {
+            inner.syncs.record(took);
+        }
         if !light {
             inner.pace.disturb();
         }

@@ -5,20 +5,39 @@ use std::sync::Arc;
 
 use hind_model::management::{Answer, Caller, Cause, Fault, Query};
 use hind_web::broker::{Broker, Pending};
+use hind_web::status::{Measurements, Monitor, Status};
 use parking_lot::RwLock;
 
 use crate::broker::BrokerHandle;
 use crate::runtime::turn::Turn;
+use crate::supervisor::monitor::BrokerMonitor;
 
 /// Passes queries to the current broker. There is none before the first start and between two starts.
 #[derive(Debug, Default)]
 pub(super) struct Attached {
     turn: RwLock<Option<Arc<Turn>>>,
+    /// Stays between two starts, for the name of the broker.
+    monitor: RwLock<Option<Arc<BrokerMonitor>>>,
 }
 
 impl Attached {
     pub fn set(&self, broker: Option<&BrokerHandle>) {
         *self.turn.write() = broker.map(|broker| Arc::clone(broker.turn()));
+        if let Some(broker) = broker {
+            *self.monitor.write() = Some(Arc::clone(&broker.monitor));
+        }
+    }
+}
+
+impl Monitor for Attached {
+    fn status(&self) -> Status {
+        let monitor = self.monitor.read().clone();
+        monitor.map(|it| it.status()).unwrap_or_default()
+    }
+
+    fn measurements(&self) -> Measurements {
+        let monitor = self.monitor.read().clone();
+        monitor.map(|it| it.measurements()).unwrap_or_default()
     }
 }
 

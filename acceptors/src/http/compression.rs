@@ -23,14 +23,7 @@ pub(super) async fn compress(request: &Request, response: &mut Response) {
     {
         return;
     }
-    response
-        .headers_mut()
-        .append(VARY, HeaderValue::from(ACCEPT_ENCODING));
-    let accepted = request.headers().get(ACCEPT_ENCODING);
-    if !accepted
-        .and_then(|it| it.to_str().ok())
-        .is_some_and(has_gzip)
-    {
+    if !negotiate(request, response) {
         return;
     }
     let body = response.body().clone();
@@ -41,10 +34,25 @@ pub(super) async fn compress(request: &Request, response: &mut Response) {
     });
     if let Ok(Ok(body)) = compressed.await {
         *response.body_mut() = body.into();
-        response
-            .headers_mut()
-            .insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+        declare(response);
     }
+}
+
+/// Whether the client accepts gzip. Marks the response as depending on that.
+pub(super) fn negotiate(request: &Request, response: &mut Response) -> bool {
+    response
+        .headers_mut()
+        .append(VARY, HeaderValue::from(ACCEPT_ENCODING));
+    let accepted = request.headers().get(ACCEPT_ENCODING);
+    accepted
+        .and_then(|it| it.to_str().ok())
+        .is_some_and(has_gzip)
+}
+
+/// Marks the response as compressed.
+pub(super) fn declare(response: &mut Response) {
+    let gzip = HeaderValue::from_static("gzip");
+    response.headers_mut().insert(CONTENT_ENCODING, gzip);
 }
 
 fn has_gzip(accepted: &str) -> bool {

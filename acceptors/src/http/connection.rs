@@ -14,7 +14,7 @@ use hind_web::site::Site;
 use hind_web::{Request, security};
 use http::HeaderValue;
 use http::header::CONNECTION;
-use http_body_util::Full;
+use http_body_util::{Either, Full};
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
@@ -28,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 use super::logins::Client;
 use super::progress::{Connections, Observed, Phase, Progress};
 use super::request_log::RequestLogger;
+use super::streamed::Streamed;
 use super::{body, compression};
 use crate::auth::login::LoginChecker;
 use crate::logging::catalogue::{self, web};
@@ -184,7 +185,7 @@ impl Connection {
     async fn respond(
         self: Arc<Self>,
         request: http::Request<Incoming>,
-    ) -> Result<http::Response<Full<Bytes>>, Infallible> {
+    ) -> Result<http::Response<Either<Full<Bytes>, Streamed>>, Infallible> {
         let shared = &self.endpoint.shared;
         let (head, incoming) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
@@ -205,12 +206,13 @@ impl Connection {
             }
         };
         security::add_headers(&mut response);
+        let streamed = Streamed::take(&request, &mut response);
         compression::compress(&request, &mut response).await;
         if let Some(log) = &shared.request_log {
             log.record(self.client.remote.ip(), &request, &response);
         }
         self.progress.enter(Phase::Idle);
-        Ok(response.map(Full::new))
+        Ok(response.map(|whole| streamed.map_or(Either::Left(Full::new(whole)), Either::Right)))
     }
 
     fn arrival(&self) -> Arrival<'_> {

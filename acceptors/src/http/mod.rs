@@ -14,6 +14,7 @@ mod logins;
 mod progress;
 mod request_log;
 mod server;
+mod streamed;
 
 use std::io;
 use std::path::PathBuf;

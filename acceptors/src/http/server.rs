@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hind_config::security::bootstrap::web::AppKind;
-use hind_web::broker::{Broker, Pending};
+use hind_web::broker::Pending;
 use hind_web::console::SAMPLE_PERIOD;
 use hind_web::site::Site;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
+use super::attached::Attached;
 use super::connection::Shared;
 use super::listener::Listener;
 use super::request_log::RequestLogger;
@@ -38,9 +39,9 @@ pub(super) struct Server {
 }
 
 impl Server {
-    pub fn new(options: WebOptions, broker: Arc<dyn Broker>) -> Self {
+    pub fn new(options: WebOptions, broker: Arc<Attached>) -> Self {
         let shared = Shared {
-            site: Site::new(options.site.clone(), broker),
+            site: Site::new(options.site.clone(), broker.clone(), broker),
             logins: Arc::new(LoginChecker::new(options.login.clone())),
             connections: Arc::default(),
             body_budget: Semaphore::new(body::BUDGET_BYTES),

@@ -7,5 +7,6 @@ mod inbox;
 pub mod mailbox;
 pub mod peer_queue;
 mod queries;
+mod snapshot;
 mod timer;
 pub mod turn;

@@ -20,6 +20,7 @@ use hind_ha::Node;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
 use hind_ha::query::QueryRequest;
+use hind_ha::status::NodeStatus;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::management::{Answer, Caller, Fault, Query};
@@ -35,6 +36,7 @@ use super::inbox::{Entry, Inbox};
 use super::mailbox::Mailbox;
 use super::peer_queue::PeerQueue;
 use super::queries::{CloseOnDrop, Queries};
+use super::snapshot::Snapshot;
 use super::timer::Timer;
 use crate::disk::group_commit::{DiskQueue, FollowUp};
 use crate::disk::volatile::VolatileDisk;
@@ -49,6 +51,14 @@ pub trait NodeInterface: Send {
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects);
     /// When [`Input::Time`] must come at the latest, as things stand at `now`.
     fn deadline(&self, now: Now) -> Option<Instant>;
+    /// What health probes and metrics show of the node. It is called after every turn.
+    fn status(&self) -> NodeStatus {
+        NodeStatus::default()
+    }
+    /// Where this broker is reached (`host:port`), if it belongs to a pair.
+    fn pair_address(&self) -> Option<Arc<str>> {
+        None
+    }
     /// Bytes given to the disk and not yet stored.
     fn backlog(&self) -> u64;
     /// If another broker is known to be active in place of this one: when the request that proved it was sent.
@@ -76,6 +86,14 @@ impl NodeInterface for Node {
 
     fn deadline(&self, now: Now) -> Option<Instant> {
         Node::deadline(self, now)
+    }
+
+    fn status(&self) -> NodeStatus {
+        Node::status(self)
+    }
+
+    fn pair_address(&self) -> Option<Arc<str>> {
+        Node::pair_address(self).cloned()
     }
 
     fn backlog(&self) -> u64 {
@@ -152,6 +170,10 @@ pub struct Turn {
     soon: AtomicBool,
     /// The last result of [`NodeInterface::footprint`].
     footprint: AtomicU64,
+    /// The last result of [`NodeInterface::status`].
+    pub(crate) snapshot: Snapshot,
+    /// The result of [`NodeInterface::pair_address`].
+    pub(crate) pair_address: Option<Arc<str>>,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
     /// A turn panicked: the node is not to be trusted any more.
@@ -186,6 +208,8 @@ impl Turn {
         peers: Arc<PeerQueue>,
     ) -> Self {
         Self {
+            snapshot: Snapshot::default(),
+            pair_address: node.pair_address(),
             locked: Mutex::new(LockedNode {
                 node,
                 effects: Effects::default(),
@@ -358,6 +382,8 @@ impl Turn {
             .store(locked.node.may_serve_soon(), Ordering::Relaxed);
         self.footprint
             .store(locked.node.footprint(), Ordering::Relaxed);
+        let status = locked.node.status();
+        self.snapshot.publish(status, now.monotonic, self.clock);
         let waiting = self.inbox.lock().size;
         self.backlog.set(locked.node.backlog() + waiting);
         deferred || moved || !locked.woken.is_empty()

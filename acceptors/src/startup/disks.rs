@@ -28,6 +28,7 @@ use crate::disk::volatile::VolatileDisk;
 use crate::logging::catalogue::{journal, pair};
 use crate::options::{BrokerOptions, Directories};
 use crate::runtime::turn::{DiskPort, Turn};
+use crate::system::latencies::Latencies;
 
 /// The step of the start that failed, and its cause.
 #[derive(Debug)]
@@ -191,6 +192,11 @@ impl Disks {
     /// How long the journal has been busy with its current operation.
     pub fn busy_for(&self) -> Option<Duration> {
         self.queue.busy_for()
+    }
+
+    /// How long the journal has taken to write and sync each group of records.
+    pub(crate) fn syncs(&self) -> Latencies {
+        self.queue.syncs()
     }
 
     /// Starts to preallocate journal files, unless there is no journal or that has started already.

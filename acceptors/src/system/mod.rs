@@ -4,5 +4,7 @@
 pub mod allocator;
 pub mod clock;
 pub mod entropy;
+pub(crate) mod latencies;
 pub mod memory;
+pub(crate) mod process;
 pub mod signals;

@@ -53,6 +53,7 @@ pub(crate) struct Context {
     pub node_id: Arc<str>,
     /// Bytes in the unfinished chunks of uploads. They count against `global-max-size`.
     pub upload_buffers: u64,
+    pub dropped: Dropped,
     /// Queues to dispatch from at the end of this turn.
     pub dirty: BTreeSet<QueueId>,
     /// Queues that may need messages from their pages.
@@ -76,6 +77,14 @@ pub(crate) struct Context {
     next_id: u64,
 }
 
+/// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
+#[derive(Debug, Default)]
+pub(crate) struct Dropped {
+    pub full: u64,
+    pub expired: u64,
+    pub dead: u64,
+}
+
 impl Context {
     pub(crate) fn new(settings: Settings, seed: u64) -> Self {
         let settings = Arc::new(settings);
@@ -89,6 +98,7 @@ impl Context {
             random: Random::new(seed),
             node_id: Arc::default(),
             upload_buffers: 0,
+            dropped: Dropped::default(),
             dirty: BTreeSet::new(),
             to_depage: BTreeSet::new(),
             expired: VecDeque::new(),

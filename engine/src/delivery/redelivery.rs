@@ -173,10 +173,11 @@ pub(crate) fn expire_message(
 fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
     let queue = cx.state.queues.get(queue)?;
     let address = cx.state.addresses.get_mut(queue.address_id())?;
-    let dropped = match cause {
-        Cause::Dead => &mut address.dropped_dead,
-        Cause::Expired => &mut address.dropped_expired,
+    let (dropped, total) = match cause {
+        Cause::Dead => (&mut address.dropped_dead, &mut cx.dropped.dead),
+        Cause::Expired => (&mut address.dropped_expired, &mut cx.dropped.expired),
     };
+    *total += 1;
     *dropped += 1;
     (*dropped == 1).then(|| queue.name().clone())
 }

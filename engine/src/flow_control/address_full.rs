@@ -190,6 +190,7 @@ pub(crate) fn note_dropped(
     let Some(address) = cx.state.addresses.get_mut(id) else {
         return;
     };
+    cx.dropped.full += 1;
     address.dropped += 1;
     if address.dropped == 1 {
         turn.notices.push(Notice::AddressDropping {

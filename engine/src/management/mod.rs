@@ -14,6 +14,7 @@ mod bulk_operation;
 pub(crate) mod divert;
 pub mod facts;
 mod message;
+mod metrics;
 pub mod operation;
 mod pending_reply;
 pub mod query;
@@ -133,6 +134,11 @@ impl Management {
     /// Records the state of the backup.
     pub(crate) fn set_backup_state(&mut self, backup: Backup) {
         self.backup = backup;
+    }
+
+    /// The state of the backup.
+    pub(crate) fn backup_state(&self) -> Backup {
+        self.backup
     }
 
     /// Takes the requests that the node must carry out.

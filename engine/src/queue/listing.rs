@@ -30,6 +30,11 @@ impl Queue {
         entries.filter(|(_, entry)| entry.place == Place::Delivering)
     }
 
+    /// The oldest message that is ready, whatever its priority.
+    pub(crate) fn oldest_ready(&self) -> Option<&Entry> {
+        self.entry(self.ready.oldest()?)
+    }
+
     /// The next ready or scheduled messages, at most `limit` and none newer than `last`, and the position after them;
     /// `None` at the end.
     pub(crate) fn list_next(

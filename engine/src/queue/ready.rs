@@ -63,6 +63,12 @@ impl Ready {
         self.levels.iter().find_map(|it| Some(it.ids.first()?.0))
     }
 
+    /// The oldest message of any level.
+    pub(super) fn oldest(&self) -> Option<MessageId> {
+        let firsts = self.levels.iter().filter_map(|it| it.ids.first());
+        firsts.map(|(id, ())| id).min()
+    }
+
     /// Ids of one level above `after`, ascending.
     pub fn after(&self, priority: usize, after: MessageId) -> impl Iterator<Item = MessageId> + '_ {
         let mut levels = self.levels.iter();

@@ -34,6 +34,7 @@ mod passive;
 mod peer_lookup;
 mod probe;
 mod role;
+mod status;
 mod topology;
 mod voter_change;
 

@@ -35,6 +35,8 @@ pub(crate) struct Feed {
     arrived: Position,
     /// The last position and size of each live batch that the replica has not synced yet.
     under_way: VecDeque<(Position, u64)>,
+    /// The sum of those sizes.
+    under_way_bytes: u64,
     /// The file bytes sent, and those that the replica has reported as `Taken`.
     files: (u64, u64),
 }
@@ -57,11 +59,9 @@ impl Feed {
     /// The replica has synced everything up to `position`.
     pub fn arrived(&mut self, position: Position) {
         self.arrived = position;
-        while self
-            .under_way
-            .pop_front_if(|(end, _)| *end <= position)
-            .is_some()
-        {}
+        while let Some((_, bytes)) = self.under_way.pop_front_if(|(end, _)| *end <= position) {
+            self.under_way_bytes -= bytes;
+        }
     }
 
     /// The replica has written or skipped so many file bytes.
@@ -71,8 +71,7 @@ impl Feed {
 
     /// The bytes that are in flight to the replica's disk.
     pub fn backlog(&self) -> u64 {
-        let records: u64 = self.under_way.iter().map(|(_, bytes)| bytes).sum();
-        records + self.files.0 - self.files.1
+        self.under_way_bytes + self.files.0 - self.files.1
     }
 
     /// Whether a change to a file is sent to the replica. Until the feed is live, the replica fetches the files it needs.
@@ -125,6 +124,7 @@ impl Node {
             phase: Phase::Files,
             arrived: Position(0),
             under_way: VecDeque::new(),
+            under_way_bytes: 0,
             files: (0, 0),
         });
     }
@@ -164,6 +164,7 @@ impl Node {
                     "batches reach the replica in the order of their positions"
                 );
                 feed.under_way.push_back((batch.end, bytes));
+                feed.under_way_bytes += bytes;
                 self.send_to_peer(Message::Records(pieces), effects);
             }
         }

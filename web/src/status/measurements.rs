@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the host measures for the metrics: latencies, and the resources of the process.
+//! What the host measures for the metrics: latencies, dropped messages and the resources of the process.
 
 use std::time::Duration;
 
@@ -10,8 +10,21 @@ pub struct Measurements {
     pub turns: Histogram,
     /// How long the journal takes to write and sync a group of records.
     pub syncs: Histogram,
+    /// The messages that the broker has discarded.
+    pub dropped: Dropped,
     /// The process.
     pub process: Process,
+}
+
+/// The messages that the broker has discarded since it became active, by reason.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Dropped {
+    /// The address or the disk was full, and the policy is `DROP`.
+    pub full: u64,
+    /// They expired, and no queue of an expiry address took them.
+    pub expired: u64,
+    /// They used up their delivery attempts, and no queue of a dead-letter address took them.
+    pub undeliverable: u64,
 }
 
 /// A distribution of durations.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use hind_model::topology::Member;
 
 pub use fault::{Condition, Fault, Severity};
-pub use measurements::{Histogram, Measurements, Process};
+pub use measurements::{Dropped, Histogram, Measurements, Process};
 
 /// Supplies the [`Status`]. It answers at once, also on a backup and while a turn or the journal is stuck.
 pub trait Monitor: Send + Sync {
@@ -155,7 +155,7 @@ pub struct Acceptor {
 pub enum AcceptorState {
     /// It listens.
     Open,
-    /// It is closed as configured: it waits for a lock, or has no protocol that Hind serves.
+    /// It waits for its lock coordinator.
     Inactive,
     /// It was stopped, or could not bind its port.
     Down,

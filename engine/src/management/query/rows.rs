@@ -13,7 +13,7 @@ use crate::address::registry::Address;
 use crate::management::bulk_operation::Pending;
 use crate::management::operation::{Attribute, Call, Lookup, Operation, attribute};
 use crate::management::resource::Resource;
-use crate::management::{acceptor, address, broker, divert, queue};
+use crate::management::{acceptor, address, broker, divert, metrics, queue};
 use crate::queue::Queue;
 
 /// The resources that are taken from the index of names at a time.
@@ -112,29 +112,30 @@ impl Call<'_, '_> {
     }
 
     fn column(&self, kind: Kind, asked: Lookup<'_>) -> Option<Column> {
-        let (getter, source) =
-            match kind {
-                Kind::Queue => match queue::GETTERS.iter().find(|it| asked.is(it.name)) {
-                    Some(found) => (found.name, Source::FirstMessage(found)),
-                    None => attribute(queue::ATTRIBUTES, asked)
-                        .map(|it| (it.getter, Source::Queue(it)))?,
-                },
-                Kind::Address => attribute(address::ATTRIBUTES, asked)
-                    .map(|it| (it.getter, Source::Address(it)))?,
-                Kind::Acceptor => (
-                    attribute(acceptor::ATTRIBUTES, asked)?.getter,
-                    Source::Other,
-                ),
-                Kind::Divert => (attribute(divert::ATTRIBUTES, asked)?.getter, Source::Other),
-                Kind::Broker => match attribute(broker::ATTRIBUTES, asked) {
-                    Some(found) => (found.getter, Source::Other),
-                    None => {
-                        let (getter, _) = self.read(Resource::Broker, asked)?;
-                        let source = Source::Other;
-                        return Some(Column { getter, source });
-                    }
-                },
-            };
+        let (getter, source) = match kind {
+            Kind::Queue => match queue::GETTERS.iter().find(|it| asked.is(it.name)) {
+                Some(found) => (found.name, Source::FirstMessage(found)),
+                None => attribute(queue::ATTRIBUTES, asked)
+                    .or_else(|| attribute(metrics::QUEUE, asked))
+                    .map(|it| (it.getter, Source::Queue(it)))?,
+            },
+            Kind::Address => attribute(address::ATTRIBUTES, asked)
+                .or_else(|| attribute(metrics::ADDRESS, asked))
+                .map(|it| (it.getter, Source::Address(it)))?,
+            Kind::Acceptor => (
+                attribute(acceptor::ATTRIBUTES, asked)?.getter,
+                Source::Other,
+            ),
+            Kind::Divert => (attribute(divert::ATTRIBUTES, asked)?.getter, Source::Other),
+            Kind::Broker => match attribute(broker::ATTRIBUTES, asked) {
+                Some(found) => (found.getter, Source::Other),
+                None => {
+                    let (getter, _) = self.read(Resource::Broker, asked)?;
+                    let source = Source::Other;
+                    return Some(Column { getter, source });
+                }
+            },
+        };
         let getter = getter.to_owned();
         Some(Column { getter, source })
     }

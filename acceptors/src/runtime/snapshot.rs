@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The node's status at the end of the last turn, for readers that must not wait for the node.
+
+use hind_ha::status::NodeStatus;
+use hind_model::time::Instant;
+use hind_web::status::Histogram;
+use parking_lot::Mutex;
+
+use crate::system::clock::Clock;
+use crate::system::latencies::Latencies;
+
+/// What turns publish. Its lock is held only to copy a value.
+#[derive(Debug, Default)]
+pub(crate) struct Snapshot(Mutex<Published>);
+
+#[derive(Debug, Default)]
+struct Published {
+    node: NodeStatus,
+    /// `None` until the first scrape: timing a turn takes another reading of the clock.
+    turns: Option<Latencies>,
+}
+
+impl Snapshot {
+    /// Ends the turn that `began` then.
+    pub fn publish(&self, node: NodeStatus, began: Instant, clock: Clock) {
+        let mut published = self.0.lock();
+        published.node = node;
+        if let Some(turns) = &mut published.turns {
+            turns.record(clock.monotonic().since(began));
+        }
+    }
+
+    pub fn node(&self) -> NodeStatus {
+        self.0.lock().node
+    }
+
+    /// The durations of the turns since the first call.
+    pub fn turns(&self) -> Histogram {
+        let turns = *self.0.lock().turns.get_or_insert_default();
+        turns.histogram()
+    }
+}

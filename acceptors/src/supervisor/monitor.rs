@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Assembles a broker's [`Status`] from what the node, the disks and the supervisor have published.
+//!
+//! It takes no lock that is held during a turn or any I/O, and has no task or timer of its own.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use hind_engine::management::facts::Backup;
+use hind_ha::input::DiskUsage;
+use hind_ha::status::{NodeStatus, PairStatus, Phase};
+use hind_model::topology::Topology;
+use hind_web::status::{
+    Acceptor, Arbiter, Disk, Dropped, Lag, Measurements, Memory, Monitor, Pair, Replica, Role,
+    Status,
+};
+use parking_lot::Mutex;
+
+use crate::arbiter::{ArbiterOptions, LockOptions};
+use crate::connection::SharedContext;
+use crate::disk::usage::FreeSpaceLimit;
+use crate::options::BrokerOptions;
+use crate::startup::disks::Disks;
+use crate::system::process;
+
+/// For how long after a read the status counts as watched.
+const WATCHED_FOR: Duration = Duration::from_secs(120);
+
+/// The [`Monitor`] of one run of a broker. It does not keep the broker alive, and reports it as starting once it is gone.
+#[derive(Debug)]
+pub(crate) struct BrokerMonitor {
+    name: Arc<str>,
+    is_primary: bool,
+    arbiter_kind: Option<&'static str>,
+    free_space_limit: Option<FreeSpaceLimit>,
+    context: Weak<SharedContext>,
+    disks: Weak<Disks>,
+    host: Mutex<Host>,
+}
+
+/// What the supervisor has published.
+#[derive(Clone, Debug, Default)]
+struct Host {
+    acceptors: Vec<Acceptor>,
+    /// The acceptors have been opened to clients, and not closed since.
+    is_open: bool,
+    is_stopping: bool,
+    disk: Option<DiskUsage>,
+    last_read: Option<Instant>,
+}
+
+impl BrokerMonitor {
+    pub fn new(options: &BrokerOptions, context: &Arc<SharedContext>, disks: &Arc<Disks>) -> Self {
+        // The first call starts the count.
+        process::uptime();
+        Self {
+            name: options.name.as_str().into(),
+            is_primary: !options.backup,
+            arbiter_kind: options.arbiter.as_ref().map(arbiter_kind),
+            free_space_limit: options.disk_scan_period.and(options.free_space_limit),
+            context: Arc::downgrade(context),
+            disks: Arc::downgrade(disks),
+            host: Mutex::default(),
+        }
+    }
+
+    pub(super) fn set_acceptors(&self, acceptors: Vec<Acceptor>, is_open: bool) {
+        let mut host = self.host.lock();
+        (host.acceptors, host.is_open) = (acceptors, is_open);
+    }
+
+    pub(super) fn set_stopping(&self) {
+        self.host.lock().is_stopping = true;
+    }
+
+    pub(super) fn set_disk(&self, usage: DiskUsage) {
+        self.host.lock().disk = Some(usage);
+    }
+
+    /// Whether the status is being read, and has a disk limit to report on.
+    pub(super) fn wants_disk_usage(&self) -> bool {
+        let host = self.host.lock();
+        let is_watched = host.last_read.is_some_and(|at| at.elapsed() < WATCHED_FOR);
+        is_watched && host.disk.is_some() && self.free_space_limit.is_some()
+    }
+
+    /// The measurement may be newer than the node's, and a passive node takes none.
+    fn disk(&self, usage: DiskUsage, node: &NodeStatus) -> Disk {
+        let free_min = self.free_space_limit.map(|limit| limit.bytes(usage.total));
+        let is_at_limit = free_min.is_some_and(|min| usage.free <= min && usage.total > 0);
+        Disk {
+            total: usage.total,
+            free: usage.free,
+            free_min: free_min.unwrap_or(0),
+            is_full: node.engine.is_disk_full || is_at_limit,
+        }
+    }
+
+    fn pair(&self, pair: PairStatus, own: Option<&Arc<str>>, topology: &Topology) -> Pair {
+        let mut both = topology.active.iter().chain(&topology.backup);
+        let kind = self.arbiter_kind.filter(|_| pair.is_arbitrated);
+        Pair {
+            shares_store: pair.shares_store,
+            is_primary: self.is_primary,
+            address: own.cloned(),
+            peer_address: both.find(|address| Some(*address) != own).cloned(),
+            replica: match pair.replica {
+                Backup::Absent => Replica::Absent,
+                Backup::Copying => Replica::Synchronizing,
+                Backup::InSync | Backup::Waiting => Replica::InSync,
+            },
+            lag: pair.lag.map(|(records, bytes)| Lag { records, bytes }),
+            is_suspended: pair.is_suspended,
+            arbiter: kind.map(|kind| Arbiter {
+                kind,
+                is_reachable: pair.arbiter_answers,
+            }),
+        }
+    }
+}
+
+impl Monitor for BrokerMonitor {
+    fn status(&self) -> Status {
+        let identity = Status {
+            name: Arc::clone(&self.name),
+            version: env!("CARGO_PKG_VERSION").into(),
+            uptime: process::uptime(),
+            ..Status::default()
+        };
+        let (Some(context), Some(disks)) = (self.context.upgrade(), self.disks.upgrade()) else {
+            return identity;
+        };
+        let host = {
+            let mut host = self.host.lock();
+            host.last_read = Some(Instant::now());
+            host.clone()
+        };
+        let turn = &context.turn;
+        let (node, topology) = (turn.snapshot.node(), turn.topology().unwrap_or_default());
+        let turn_busy = turn.running_for();
+        // The disk thread runs the turn that takes its completions before its round ends.
+        let without_turn = |busy: Duration| busy.saturating_sub(turn_busy.unwrap_or_default());
+        let own = turn.pair_address.as_ref();
+        Status {
+            node_id: context.node_id.get().cloned(),
+            role: role(node.phase, &host),
+            epoch: node.epoch,
+            pair: node.pair.map(|pair| self.pair(pair, own, &topology)),
+            members: Arc::clone(&topology.members),
+            memory: Memory {
+                used: node.engine.memory_used,
+                limit: node.engine.memory_limit,
+            },
+            disk: host.disk.map(|usage| self.disk(usage, &node)),
+            acceptors: host.acceptors,
+            turn_busy,
+            journal_busy: disks.busy_for().map(without_turn),
+            ..identity
+        }
+    }
+
+    fn measurements(&self) -> Measurements {
+        let context = self.context.upgrade();
+        let snapshot = context.as_ref().map(|context| &context.turn.snapshot);
+        let node = snapshot.map(|it| it.node()).unwrap_or_default();
+        let syncs = self.disks.upgrade().map(|disks| disks.syncs().histogram());
+        Measurements {
+            turns: snapshot.map(|it| it.turns()).unwrap_or_default(),
+            dropped: Dropped {
+                full: node.engine.dropped_full,
+                expired: node.engine.dropped_expired,
+                undeliverable: node.engine.dropped_dead,
+            },
+            syncs: syncs.unwrap_or_default(),
+            process: process::measure(),
+        }
+    }
+}
+
+/// The node serves a moment before the acceptors open, and through a graceful shutdown.
+fn role(phase: Phase, host: &Host) -> Role {
+    match phase {
+        _ if host.is_stopping => Role::Stopping,
+        Phase::Active if host.is_open => Role::Active,
+        Phase::Starting | Phase::Active => Role::Starting,
+        Phase::Passive => Role::Passive,
+        Phase::Stopping => Role::Stopping,
+    }
+}
+
+fn arbiter_kind(options: &ArbiterOptions) -> &'static str {
+    match options {
+        ArbiterOptions::Voters { .. } => "witness",
+        ArbiterOptions::Cluster(_) => "cluster",
+        ArbiterOptions::Lock(LockOptions::Files(_)) => "file",
+        ArbiterOptions::Lock(LockOptions::ZooKeeper(..)) => "zookeeper",
+        ArbiterOptions::Lock(LockOptions::Etcd(..)) => "etcd",
+    }
+}

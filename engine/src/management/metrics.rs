@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Attributes that Artemis lacks and `/metrics` needs. Only queries read them; `null` stands for no sample.
+
+use hind_model::json::Json;
+use hind_model::message::properties::INGRESS_TIMESTAMP;
+
+use super::operation::{Attribute, Look};
+use crate::address::registry::Address;
+use crate::queue::{Entry, Place, Queue};
+
+pub(super) const ADDRESS: &[Attribute<Address>] = &[
+    get("isMetricsEnabled", |of| {
+        of.at.settings.enable_metrics.into()
+    }),
+    get("getDroppedWhenFull", |of| if_any(of.at.dropped)),
+    get("getDroppedExpired", |of| if_any(of.at.dropped_expired)),
+    get("getDroppedUndeliverable", |of| if_any(of.at.dropped_dead)),
+];
+
+pub(super) const QUEUE: &[Attribute<Queue>] = &[
+    get("isMetricsEnabled", |of| {
+        let address = of.cx.state.addresses.get(of.at.address_id());
+        address.is_some_and(|it| it.settings.enable_metrics).into()
+    }),
+    get("getMessagesReplaced", |of| if_any(of.at.counters.replaced)),
+    get("getOldestMessageAge", |of| {
+        let since = oldest_due(of.at).and_then(due_since);
+        since.map(|at| of.now.wall.saturating_sub(at)).into()
+    }),
+];
+
+const fn get<T>(getter: &'static str, read: fn(Look<'_, T>) -> Json) -> Attribute<T> {
+    Attribute { getter, read }
+}
+
+/// Most resources never count one, and a sample for each would only enlarge the scrape.
+fn if_any(count: u64) -> Json {
+    (count > 0).then_some(count).into()
+}
+
+/// The oldest message in memory. If that is scheduled, the oldest that is ready, which needs no search.
+fn oldest_due(queue: &Queue) -> Option<&Entry> {
+    match queue.entries().next()? {
+        (_, entry) if entry.place == Place::Scheduled => queue.oldest_ready(),
+        (_, entry) => Some(entry),
+    }
+}
+
+/// When a message was sent or became due, in ms since 1970. An AMQP message need not have a timestamp.
+fn due_since(entry: &Entry) -> Option<u64> {
+    let message = &entry.message;
+    let arrived = || u64::try_from(message.properties.get(INGRESS_TIMESTAMP)?.as_integer()?).ok();
+    let sent = match message.timestamp {
+        0 => arrived().unwrap_or(0),
+        sent => sent,
+    };
+    Some(sent.max(entry.scheduled)).filter(|at| *at > 0)
+}

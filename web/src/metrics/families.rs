@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The metrics that are management attributes. Artemis's are all gauges, also those that only rise.
+
+/// A metric, or those of its samples that have one value of a further label. Columns of one name are adjacent.
+#[derive(Debug)]
+pub(super) struct Column {
+    pub name: &'static str,
+    /// The further label with a leading comma, or nothing.
+    pub label: &'static str,
+    /// The attribute. A resource for which it is `null` has no sample.
+    pub attribute: &'static str,
+    pub help: &'static str,
+}
+
+const fn column(name: &'static str, attribute: &'static str, help: &'static str) -> Column {
+    Column {
+        name,
+        label: "",
+        attribute,
+        help,
+    }
+}
+
+impl Column {
+    const fn labelled(self, label: &'static str) -> Self {
+        Self { label, ..self }
+    }
+
+    /// Whether the attribute is in milliseconds, and the metric in seconds.
+    pub fn is_duration(&self) -> bool {
+        self.name.ends_with("_seconds")
+    }
+}
+
+const SUCCESS: &str = r#",result="success""#;
+const FAILURE: &str = r#",result="failure""#;
+
+const fn logins(attribute: &'static str) -> Column {
+    column("artemis_authentication_count", attribute, "Logins")
+}
+
+const fn checks(attribute: &'static str) -> Column {
+    column(
+        "artemis_authorization_count",
+        attribute,
+        "Permission checks",
+    )
+}
+
+const fn dropped(attribute: &'static str) -> Column {
+    let help = "Messages of the address that the broker has discarded";
+    column("artemis_address_dropped_messages_total", attribute, help)
+}
+
+#[rustfmt::skip]
+pub(super) const BROKER: &[Column] = &[
+    column("artemis_connection_count", "ConnectionCount", "Open connections"),
+    column("artemis_total_connection_count", "TotalConnectionCount", "Connections since the start"),
+    column("artemis_session_count", "SessionCount", "Open sessions"),
+    column("artemis_total_session_count", "TotalSessionCount", "Sessions since the start"),
+    logins("AuthenticationSuccessCount").labelled(SUCCESS),
+    logins("AuthenticationFailureCount").labelled(FAILURE),
+    checks("AuthorizationSuccessCount").labelled(SUCCESS),
+    checks("AuthorizationFailureCount").labelled(FAILURE),
+];
+
+#[rustfmt::skip]
+pub(super) const ADDRESS: &[Column] = &[
+    column("artemis_routed_message_count", "RoutedMessageCount", "Messages that reached a queue"),
+    column("artemis_unrouted_message_count", "UnRoutedMessageCount", "Messages that reached no queue"),
+    column("artemis_address_size", "AddressSize", "Memory that the messages of the address take, in bytes"),
+    column("artemis_number_of_pages", "NumberOfPages", "Page files of the address"),
+    column("artemis_limit_percent", "AddressLimitPercent", "Size of the address in percent of its limit"),
+    dropped("DroppedWhenFull").labelled(r#",reason="full""#),
+    dropped("DroppedExpired").labelled(r#",reason="expired""#),
+    dropped("DroppedUndeliverable").labelled(r#",reason="undeliverable""#),
+];
+
+#[rustfmt::skip]
+pub(super) const QUEUE: &[Column] = &[
+    column("artemis_message_count", "MessageCount", "Messages on the queue, including those scheduled, paged and in delivery"),
+    column("artemis_durable_message_count", "DurableMessageCount", "Durable messages on the queue"),
+    column("artemis_persistent_size", "PersistentSize", "Bytes of the messages on the queue"),
+    column("artemis_durable_persistent_size", "DurablePersistentSize", "Bytes of the durable messages on the queue"),
+    column("artemis_delivering_message_count", "DeliveringCount", "Messages in delivery"),
+    column("artemis_delivering_durable_message_count", "DurableDeliveringCount", "Durable messages in delivery"),
+    column("artemis_delivering_persistent_size", "DeliveringSize", "Bytes of the messages in delivery"),
+    column("artemis_delivering_durable_persistent_size", "DurableDeliveringSize", "Bytes of the durable messages in delivery"),
+    column("artemis_scheduled_message_count", "ScheduledCount", "Scheduled messages"),
+    column("artemis_scheduled_durable_message_count", "DurableScheduledCount", "Durable scheduled messages"),
+    column("artemis_scheduled_persistent_size", "ScheduledSize", "Bytes of the scheduled messages"),
+    column("artemis_scheduled_durable_persistent_size", "DurableScheduledSize", "Bytes of the durable scheduled messages"),
+    column("artemis_messages_acknowledged", "MessagesAcknowledged", "Messages acknowledged since the start"),
+    column("artemis_messages_added", "MessagesAdded", "Messages added since the start"),
+    column("artemis_messages_killed", "MessagesKilled", "Messages removed after their last delivery attempt"),
+    column("artemis_messages_expired", "MessagesExpired", "Messages expired since the start"),
+    column("artemis_consumer_count", "ConsumerCount", "Consumers of the queue"),
+    column("artemis_oldest_message_age_seconds", "OldestMessageAge", "Age of the oldest message that is due"),
+    column("artemis_replaced_messages_total", "MessagesReplaced", "Messages displaced from a last-value or ring queue"),
+];
