@@ -7,6 +7,7 @@
 //! its findings and continues.
 #![forbid(unsafe_code)]
 
+pub mod access;
 pub mod broker;
 mod broker_properties;
 mod compat;

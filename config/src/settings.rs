@@ -12,6 +12,7 @@ use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
+use crate::broker::jmx::Jmx;
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
 use crate::broker::lock_coordinators::{self, LockCoordinator};
 use crate::broker::lock_service::LockContext;
@@ -90,6 +91,8 @@ pub struct Settings {
     pub audit: Audit,
     /// Per-method authorization for management, if enabled.
     pub message_rbac: Option<MessageRbac>,
+    /// How the broker's MBeans are named.
+    pub jmx: Jmx,
     pub(crate) plugins: BrokerPlugins,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
@@ -176,6 +179,7 @@ pub(crate) fn read(
         network_check,
         management: core::management(core, findings),
         audit: Audit::default(),
+        jmx: Jmx::read(core, findings),
         plugins,
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,

@@ -10,6 +10,7 @@ pub mod core;
 pub(crate) mod diverts;
 pub(crate) mod ha_policy;
 pub(crate) mod jms;
+pub mod jmx;
 pub mod journal;
 pub mod lock_coordinators;
 pub(crate) mod lock_service;

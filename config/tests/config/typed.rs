@@ -425,11 +425,11 @@ fn a_setting_without_effect_is_noted_with_its_line() {
     );
     assert_eq!(
         notes(
-            "<bridges><bridge name=\"b\"><queue-name>q</queue-name></bridge></bridges>\n<jmx-domain>d</jmx-domain>"
+            "<bridges><bridge name=\"b\"><queue-name>q</queue-name></bridge></bridges>\n<thread-pool-max-size>9</thread-pool-max-size>"
         ),
         [
             "Warn broker.xml:3: <bridges> is not supported yet and has no effect",
-            "Info broker.xml:4: <jmx-domain> has no meaning without a JVM",
+            "Info broker.xml:4: <thread-pool-max-size> has no meaning without a JVM",
         ]
     );
 }
