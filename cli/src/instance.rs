@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A broker instance: its directory and the locations of its files.
 
+mod access;
 pub(crate) mod broker_properties;
 pub(crate) mod configuration;
 pub(crate) mod default_instance;

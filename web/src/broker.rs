@@ -14,6 +14,11 @@ pub type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 pub trait Broker: Send + Sync {
     /// Runs one query.
     fn query<'a>(&'a self, caller: &'a Caller, query: Query) -> Pending<'a, Result<Answer, Fault>>;
+
+    /// Whether the access rules let the caller call an operation. It is a hint for hiding buttons: only a query decides.
+    fn may_change(&self, _: &Caller, _: &Resource, _operation: &str) -> bool {
+        true
+    }
 }
 
 /// The management API for one caller.

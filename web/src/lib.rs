@@ -3,12 +3,15 @@
 //! sockets are in `hind-acceptors`.
 #![forbid(unsafe_code)]
 
+pub mod access;
 pub mod broker;
 pub mod console;
 mod cookies;
 pub mod health;
 pub mod host;
+pub mod jolokia;
 pub mod login;
+pub mod mbean;
 pub mod metrics;
 pub mod reply;
 pub mod security;

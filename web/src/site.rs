@@ -10,10 +10,12 @@ use hind_model::management::Caller;
 use hind_model::security::user::Identity;
 use http::{Method, StatusCode};
 
+use crate::access::{Access, Guarded};
 use crate::broker::{Broker, Management};
 use crate::console::{self, Console, Visit};
 use crate::health::{self, Probe};
 use crate::host::Arrival;
+use crate::jolokia::Jolokia;
 use crate::login::{self, Admission, LoginRules, Logins};
 use crate::metrics::Metrics;
 use crate::status::Monitor;
@@ -24,6 +26,10 @@ use crate::{Request, Response, reply, security};
 pub struct SiteOptions {
     /// Who may log in.
     pub login: LoginRules,
+    /// What each user may do.
+    pub access: Arc<Access>,
+    /// The memory limit of the machine or control group in bytes.
+    pub memory_max: Option<u64>,
     /// `rootRedirectLocation`.
     pub root_redirect: Option<String>,
 }
@@ -31,6 +37,9 @@ pub struct SiteOptions {
 /// Everything that the web server serves. All bindings share one.
 pub struct Site {
     broker: Arc<dyn Broker>,
+    /// The same broker for the requests of users.
+    guarded: Guarded,
+    jolokia: Jolokia,
     monitor: Arc<dyn Monitor>,
     metrics: Metrics,
     logins: Logins,
@@ -61,6 +70,8 @@ impl Site {
     /// A site without sessions.
     pub fn new(options: SiteOptions, broker: Arc<dyn Broker>, monitor: Arc<dyn Monitor>) -> Self {
         Self {
+            guarded: Guarded::new(Arc::clone(&broker), Arc::clone(&options.access)),
+            jolokia: Jolokia::new(options.access, options.memory_max),
             broker,
             monitor,
             metrics: Metrics::default(),
@@ -106,6 +117,11 @@ impl Site {
             .await
     }
 
+    fn guarded<'a>(&'a self, caller: &'a Caller) -> Management<'a> {
+        let broker = &self.guarded;
+        Management { broker, caller }
+    }
+
     fn root(&self) -> Response {
         match self.root_redirect.as_deref() {
             Some(url) if url.contains("://") => reply::redirect(StatusCode::FOUND, url),
@@ -117,15 +133,22 @@ impl Site {
         }
     }
 
-    async fn jolokia(&self, request: &Request, arrival: &Arrival<'_>, _path: &str) -> Response {
+    async fn jolokia(&self, request: &Request, arrival: &Arrival<'_>, path: &str) -> Response {
+        if request.method() == Method::OPTIONS {
+            return self.jolokia.preflight(request);
+        }
         // A browser adds cached Basic credentials and its certificate to the requests of any site.
-        if security::is_foreign(request) {
+        if security::is_foreign(request) && !self.jolokia.trusts_page(request) {
             return login::forged();
         }
-        let Some(_identity) = self.logins.basic(request, arrival).await else {
+        let Some(identity) = self.logins.basic(request, arrival).await else {
             return login::forbidden();
         };
-        reply::not_found()
+        let caller = caller(identity, arrival.remote);
+        let management = self.guarded(&caller);
+        self.jolokia
+            .handle(management, request, path, arrival.is_tls)
+            .await
     }
 
     async fn console(
@@ -149,7 +172,7 @@ impl Site {
         let (user, token) = (&*caller.identity.user, &*token);
         let visit = Visit { user, token, base };
         self.console
-            .handle(self.management(&caller), request, path, &visit)
+            .handle(self.guarded(&caller), request, path, &visit)
             .await
     }
 }

@@ -26,7 +26,9 @@ use hind_config::security::bootstrap::web::Web;
 use tokio::runtime;
 use tokio::sync::mpsc;
 
+pub use hind_web::access::Access;
 pub use hind_web::login::LoginRules;
+pub use hind_web::mbean::Names;
 pub use hind_web::site::SiteOptions;
 
 use crate::auth::login::LoginOptions;

@@ -40,6 +40,12 @@ pub(super) struct Server {
 
 impl Server {
     pub fn new(options: WebOptions, broker: Arc<Attached>) -> Self {
+        if let Some(reason) = options.site.access.why_closed() {
+            web::ACCESS_CLOSED.log(format!(
+                "Cannot read the access rules: {reason}. Jolokia and the console deny every request; correct the file and \
+                 restart the broker."
+            ));
+        }
         let shared = Shared {
             site: Site::new(options.site.clone(), broker.clone(), broker),
             logins: Arc::new(LoginChecker::new(options.login.clone())),

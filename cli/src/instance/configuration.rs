@@ -149,7 +149,14 @@ impl Configuration {
         };
         loaded.settings.audit = log.audit();
         let web = web.map(|web| {
-            WebConfiguration::load(instance, &properties, &bootstrap.security, web, notes)
+            WebConfiguration::load(
+                instance,
+                &properties,
+                &bootstrap.security,
+                &loaded.settings,
+                web,
+                notes,
+            )
         });
         Ok(Self {
             web,
@@ -226,7 +233,7 @@ fn broker_with(
 }
 
 /// Decodes an XML file, with a warning if its encoding had to be guessed.
-fn xml_text(path: &Path, bytes: &[u8], notes: &mut Vec<Remark>) -> String {
+pub(super) fn xml_text(path: &Path, bytes: &[u8], notes: &mut Vec<Remark>) -> String {
     let decoded = decode_xml(bytes);
     notes.extend(Remark::warnings(path, decoded.warning.as_slice()));
     decoded.text

@@ -3,12 +3,14 @@
 
 use crate::instance::configuration::Remark;
 use crate::instance::realms::{self, Realms};
-use crate::instance::{Instance, profile};
+use crate::instance::{Instance, access, profile};
 use hind_acceptors::http::{LoginRules, SiteOptions};
+use hind_acceptors::system::memory::Memory;
 use hind_config::security::bootstrap::Security;
 use hind_config::security::bootstrap::web::{AppKind, Web};
 use hind_config::security::login_config::LoginModule;
-use hind_config::{BrokerProperties, Level};
+use hind_config::{BrokerProperties, Level, Settings};
+use std::sync::Arc;
 use std::time::Duration;
 
 const SESSION_TIMEOUT_SECONDS: u64 = 1800;
@@ -28,6 +30,7 @@ impl WebConfiguration {
         instance: &Instance,
         properties: &[BrokerProperties],
         security: &Security,
+        settings: &Settings,
         web: Web,
         notes: &mut Vec<Remark>,
     ) -> Self {
@@ -41,6 +44,8 @@ impl WebConfiguration {
         let realms = has_logins.then(|| console_realm(instance, properties, security, notes));
         let site = SiteOptions {
             login,
+            access: Arc::new(access::load(instance, settings, notes)),
+            memory_max: Memory::granted().map(|memory| memory.bytes),
             root_redirect: web.root_redirect.clone(),
         };
         let realms = realms.flatten();

@@ -27,4 +27,8 @@ subject! {
     REQUEST_LOG_FAILED = HIND2203, Warn,
         meaning: "The request log cannot be written. Requests are served, but not logged.",
         action: "Check the permissions and free space of the directory in `<request-log>`.";
+    ACCESS_CLOSED = HIND2204, Error,
+        meaning: "`management.xml` is missing, or it or `jolokia-access.xml` cannot be read. Jolokia and the console deny \
+            every request. The broker serves its clients, metrics and health checks.",
+        action: "Correct the file that the line names, and restart the broker.";
 }

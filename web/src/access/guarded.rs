@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A broker behind the access rules.
+
+use std::sync::Arc;
+
+use hind_model::json::Json;
+use hind_model::management::{Answer, Caller, Fault, Kind, Query, Resource};
+
+use super::{Access, Member};
+use crate::broker::{Broker, Management, Pending};
+use crate::mbean::class::Class;
+use crate::mbean::naming_attributes;
+
+/// Passes on the queries that [`Access`] allows. A query for rows leaves out the resources that a rule with a key denies.
+pub struct Guarded {
+    broker: Arc<dyn Broker>,
+    access: Arc<Access>,
+}
+
+impl std::fmt::Debug for Guarded {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Guarded").field(&self.access).finish()
+    }
+}
+
+impl Broker for Guarded {
+    fn query<'a>(&'a self, caller: &'a Caller, query: Query) -> Pending<'a, Result<Answer, Fault>> {
+        Box::pin(self.answer(caller, query))
+    }
+
+    fn may_change(&self, caller: &Caller, resource: &Resource, operation: &str) -> bool {
+        // A queue's address and routing type are not known here; those of a JMS queue are the likeliest.
+        let likely = [Json::from(&resource.name), "anycast".into()];
+        let name = self.access.names.of(resource.kind, &resource.name, &likely);
+        let member = Member::call(Class::of(resource.kind), operation, &[]);
+        self.access.check(caller, &name, &[member]).is_ok()
+    }
+}
+
+impl Guarded {
+    /// The broker behind these rules.
+    pub fn new(broker: Arc<dyn Broker>, access: Arc<Access>) -> Self {
+        Self { broker, access }
+    }
+
+    async fn answer(&self, caller: &Caller, query: Query) -> Result<Answer, Fault> {
+        self.access.admit(caller)?;
+        let mut checked = caller.clone();
+        checked.needs_permission |= self.access.needs_permission;
+        match &query {
+            Query::Read(resource, attributes) => {
+                let members = reads(resource.kind, attributes);
+                if members.is_empty() {
+                    // Only the name is asked for, which a permission for a single method must not hide.
+                    return self.broker.query(caller, query).await;
+                }
+                self.check(caller, resource, &members).await?;
+            }
+            Query::Invoke(resource, operation, arguments) => {
+                let member = Member::call(Class::of(resource.kind), operation, arguments);
+                self.check(caller, resource, &[member]).await?;
+            }
+            Query::Rows {
+                kind,
+                attributes,
+                after,
+            } if self.access.depends_on_keys() => {
+                return self
+                    .allowed_rows(&checked, *kind, attributes, after.clone())
+                    .await;
+            }
+            Query::Rows {
+                kind, attributes, ..
+            } => {
+                let any = self.access.names.of(*kind, "", &[]);
+                self.access.check(caller, &any, &reads(*kind, attributes))?;
+            }
+        }
+        self.broker.query(&checked, query).await
+    }
+
+    async fn check(
+        &self,
+        caller: &Caller,
+        resource: &Resource,
+        members: &[Member],
+    ) -> Result<(), Fault> {
+        let naming = naming_attributes(resource.kind);
+        let mut values = Vec::new();
+        if !naming.is_empty() && self.access.depends_on_keys() {
+            let broker = &*self.broker;
+            values = Management { broker, caller }.read(resource, naming).await?;
+        }
+        let name = self.access.names.of(resource.kind, &resource.name, &values);
+        self.access.check(caller, &name, members)
+    }
+
+    async fn allowed_rows(
+        &self,
+        caller: &Caller,
+        kind: Kind,
+        asked: &[String],
+        after: Option<Arc<str>>,
+    ) -> Result<Answer, Fault> {
+        let naming = naming_attributes(kind);
+        let attributes = naming.iter().map(|name| (*name).to_owned());
+        let attributes = attributes.chain(asked.iter().cloned()).collect();
+        let query = Query::Rows {
+            kind,
+            attributes,
+            after,
+        };
+        let mut answer = self.broker.query(caller, query).await?;
+        if let Answer::Rows { rows, .. } = &mut answer {
+            let members = reads(kind, asked);
+            rows.retain_mut(|row| {
+                let name = self.access.names.of(kind, &row.name, &row.values);
+                row.values.drain(..naming.len());
+                self.access.check(caller, &name, &members).is_ok()
+            });
+        }
+        Ok(answer)
+    }
+}
+
+/// The attributes that need a role: all but leading [`naming_attributes`].
+fn reads(kind: Kind, attributes: &[String]) -> Vec<Member> {
+    let naming = naming_attributes(kind);
+    let checked = match attributes.split_at_checked(naming.len()) {
+        Some((first, rest)) if first == naming => rest,
+        _ => attributes,
+    };
+    checked
+        .iter()
+        .map(|name| Member::read(Class::of(kind), name))
+        .collect()
+}

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The use of an attribute or operation, under the names by which the rules select it.
+
+use hind_config::access::Command;
+use hind_model::json::Json;
+
+use crate::mbean::class::{Class, Operation};
+
+/// One use of an attribute or operation.
+#[derive(Debug)]
+pub(crate) struct Member {
+    /// Read, write or exec.
+    pub command: Command,
+    /// The attribute or operation.
+    pub name: String,
+    /// The Java method: a getter, a setter or the operation.
+    pub method: String,
+    /// The operation with each signature that the arguments fit.
+    pub signatures: Vec<String>,
+}
+
+impl Member {
+    /// The reading of an attribute.
+    pub fn read(class: &Class, attribute: &str) -> Self {
+        // The engine also accepts a lower-case first letter, which must not get past a rule.
+        let mut name = attribute.to_owned();
+        if let Some(first) = name.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        let is_flag = class
+            .attribute(&name)
+            .is_some_and(|it| it.of.0 == "boolean");
+        Self {
+            command: Command::Read,
+            method: format!("{}{name}", if is_flag { "is" } else { "get" }),
+            name,
+            signatures: Vec::new(),
+        }
+    }
+
+    /// The call of a method, which may be the getter or setter of an attribute.
+    pub fn call(class: &Class, method: &str, arguments: &[Json]) -> Self {
+        let attribute = |prefix: &str| class.attribute(method.strip_prefix(prefix)?);
+        let (command, name) = match (
+            arguments,
+            attribute("get").or(attribute("is")),
+            attribute("set"),
+        ) {
+            ([], Some(attribute), _) => (Command::Read, attribute.name),
+            ([_], _, Some(attribute)) => (Command::Write, attribute.name),
+            _ => (Command::Exec, method),
+        };
+        let fits = |it: &&Operation| {
+            let mut pairs = it.parameters.iter().zip(arguments);
+            it.parameters.len() == arguments.len() && pairs.all(|((_, of), value)| of.fits(value))
+        };
+        let overloads = class.overloads(method).into_iter().filter(fits);
+        Self {
+            command,
+            name: name.to_owned(),
+            method: method.to_owned(),
+            signatures: overloads
+                .map(|it| format!("{method}{}", it.signature()))
+                .collect(),
+        }
+    }
+}
