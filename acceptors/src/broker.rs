@@ -11,7 +11,6 @@ use hind_web::status::Monitor;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
-use tokio::task::spawn_blocking;
 
 use crate::acceptor::tls;
 use crate::arbiter::vote_server::{VoteServer, VoteServerOptions};
@@ -24,7 +23,7 @@ use crate::logging::catalogue::server;
 use crate::logging::line::Line;
 use crate::logging::lines;
 use crate::logging::quota::Quota;
-use crate::options::{BrokerOptions, Watch};
+use crate::options::BrokerOptions;
 use crate::peer::Peers;
 use crate::peer::cluster;
 use crate::runtime::backlog::Backlog;
@@ -32,7 +31,8 @@ use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
 use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
-use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
+use crate::supervisor::deferred::DeferredEffects;
+use crate::supervisor::management::poll_for_changes;
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::trim::trim_when_worthwhile;
 use crate::system::allocator;
@@ -105,8 +105,8 @@ impl Broker {
             tls::watch(&options.acceptors, period);
         }
         for watch in &options.watches {
-            let (watch, turn) = (Arc::clone(watch), Arc::clone(&turn));
-            tokio::spawn(poll_for_changes(watch, turn, Arc::clone(&deferred)));
+            let (watch, context) = (Arc::clone(watch), Arc::clone(&context));
+            tokio::spawn(poll_for_changes(watch, context, Arc::clone(&deferred)));
         }
         if let Some(analyzer) = &options.critical_analyzer {
             let monitored = Monitored {
@@ -148,20 +148,6 @@ impl Broker {
             store,
             stop,
         })
-    }
-}
-
-async fn poll_for_changes(watch: Arc<dyn Watch>, turn: Arc<Turn>, deferred: Arc<DeferredEffects>) {
-    loop {
-        tokio::time::sleep(watch.period()).await;
-        let watch = Arc::clone(&watch);
-        // A panic is reported by the panic hook, and changes nothing.
-        if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
-            turn.submit(news.input);
-            if !(news.gone.is_empty() && news.come.is_empty()) {
-                deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
-            }
-        }
     }
 }
 
@@ -207,6 +193,7 @@ fn context(
         turn: Arc::new(turn),
         backlog,
         login: Arc::new(LoginChecker::new(options.login.clone())),
+        files: tokio::sync::Mutex::default(),
         login_budget: Arc::default(),
         quota: Quota::default(),
         node_id: OnceLock::new(),

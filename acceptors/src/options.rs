@@ -13,6 +13,7 @@ use hind_config::broker::core::CriticalAnalyzer;
 use hind_config::broker::network_check::NetworkCheck;
 use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
+use hind_model::json::Json;
 
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
 use crate::auth::login::Authenticator;
@@ -21,6 +22,7 @@ use crate::disk::usage::{FreeSpaceLimit, Fullest};
 use crate::logging::line::Line;
 use crate::peer::cluster::ClusterOptions;
 
+pub use hind_engine::management::host::{HostAnswer, Password, UserRequest};
 pub use hind_ha::input::Input;
 
 pub use crate::acceptor::options::{AcceptorOptions, Domain, Machine, Opening, Served};
@@ -76,6 +78,8 @@ pub struct BrokerOptions {
     pub refresh_period: Option<Duration>,
     /// Further resources to poll for changes.
     pub watches: Vec<Arc<dyn Watch>>,
+    /// The files that management operations read and change; `None`: those operations fail.
+    pub instance: Option<Arc<dyn InstanceFiles>>,
     /// How often the disk is measured; `None` for never.
     pub disk_scan_period: Option<Duration>,
     /// Which file system counts if the data directories are on several.
@@ -127,6 +131,7 @@ impl BrokerOptions {
             kill_allowed: false,
             refresh_period: None,
             watches: Vec::new(),
+            instance: None,
             disk_scan_period: None,
             fullest_disk: Fullest::MostUsed,
             free_space_limit: None,
@@ -149,6 +154,31 @@ pub trait Watch: Send + Sync + fmt::Debug {
 
     /// Polls the resource, on a thread that may block. `None` if it has not changed.
     fn look(&self) -> Option<News>;
+}
+
+/// The files of an instance, for management. Operations run one at a time, on a thread that may block; an error is the text
+/// for the caller.
+pub trait InstanceFiles: Send + Sync + fmt::Debug {
+    /// Reads or changes the users and their roles.
+    ///
+    /// # Errors
+    /// The request is invalid, or a file cannot be used.
+    fn users(&self, request: UserRequest) -> HostAnswer;
+
+    /// Reads the configuration again, whether or not it has changed.
+    ///
+    /// # Errors
+    /// It is invalid.
+    fn reload(&self) -> Result<News, String>;
+
+    /// Writes the configuration to a file of broker properties.
+    ///
+    /// # Errors
+    /// It is invalid, or the file cannot be written.
+    fn export(&self) -> Result<(), String>;
+
+    /// The checksums and errors of the broker properties that were last read, by file name. It must not block.
+    fn properties_status(&self) -> Vec<(String, Json)>;
 }
 
 /// The effects of a change that a [`Watch`] has found.

@@ -3,6 +3,7 @@
 
 pub mod analyzer;
 pub mod deferred;
+pub(crate) mod management;
 pub mod markers;
 pub(crate) mod monitor;
 pub mod network;
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use hind_engine::management::facts::LockState;
+use hind_engine::management::host::HostState;
 use hind_engine::notice::Notice;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
@@ -83,6 +85,10 @@ pub struct Supervisor {
     is_network_unhealthy: bool,
     /// Notified when a graceful shutdown has no clients left, or has timed out.
     drained: Arc<Notify>,
+    /// The queue that [`Supervisor::run`] serves.
+    deferred: Arc<DeferredEffects>,
+    /// The state that the node has last been given.
+    reported: Option<HostState>,
 }
 
 impl Supervisor {
@@ -129,6 +135,8 @@ impl Supervisor {
             is_disk_full: false,
             is_network_unhealthy: false,
             drained: Arc::default(),
+            deferred: Arc::default(),
+            reported: None,
         }
     }
 
@@ -139,6 +147,7 @@ impl Supervisor {
         mut signals: Option<Signals>,
         mut stopping: mpsc::UnboundedReceiver<()>,
     ) -> Ending {
+        self.deferred = Arc::clone(deferred);
         let coordinators = std::mem::take(&mut self.options.coordinators);
         self.coordinators = Coordinators::new(coordinators, deferred);
         let mut markers = every(
@@ -245,6 +254,8 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
                 self.coordinators.want(&name, wanted)
             }
+            DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
+            DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {
                 self.replace_acceptors(&removed, added).await
             }
@@ -305,6 +316,9 @@ impl Supervisor {
     fn open_acceptors(&mut self, to_clients: bool) {
         // The node ignores measurements until it serves, and needs one before the first producer.
         self.scan();
+        // A node that has rejoined its pair has a new engine.
+        self.reported = None;
+        self.report_state();
         self.context.serves.send_replace(to_clients);
         if to_clients {
             self.coordinators.begin();
@@ -467,6 +481,7 @@ impl Supervisor {
             // Health is newer than `disk-scan-period`. The next scan logs a failure.
             self.monitor.set_disk(usage);
         }
+        self.report_state();
     }
 
     fn scan(&mut self) {

@@ -9,6 +9,7 @@
 
 mod addresses;
 mod cluster_uris;
+mod export;
 mod logins;
 mod names;
 mod permissions;
@@ -17,6 +18,7 @@ mod policies;
 mod source;
 mod tree;
 
+pub(crate) use export::export;
 pub(crate) use logins::domains;
 pub use source::BrokerProperties;
 
@@ -32,6 +34,10 @@ const REDACTED: &str = "**redacted**";
 
 /// What system properties for the broker begin with, unless broker.xml says otherwise.
 const PREFIX: &str = "brokerconfig.";
+
+/// How the note about an unknown property begins, and how that about an invalid one ends.
+const UNKNOWN: &str = "unknown property";
+const IGNORED: &str = "it is ignored";
 
 /// How the keys begin, in lower case, that must not be ignored: security or stored messages depend on them. Any other
 /// property that cannot be applied is skipped with a warning, as Artemis skips it.
@@ -138,14 +144,14 @@ fn report(key: &str, misfit: PropertyError, position: &Position, findings: &mut 
     match misfit {
         PropertyError::Unknown { name, nearest } => {
             let meant = nearest.map_or(String::new(), |near| format!(": did you mean {near}?"));
-            let text = format!("unknown property {name} in {key} has no effect{meant}");
+            let text = format!("{UNKNOWN} {name} in {key} has no effect{meant}");
             findings.note(Level::Warn, position, &name, text);
         }
         PropertyError::Wrong(Fault { problem, expected }) => {
             let error = ConfigError::new(position, key, format!("{key}: {problem}"));
             match is_critical(key) {
                 true => findings.error(error.expected(expected)),
-                false => findings.tolerate(&error.expected(expected), "it is ignored"),
+                false => findings.tolerate(&error.expected(expected), IGNORED),
             }
         }
         PropertyError::Refused(Fault { problem, expected }) => {

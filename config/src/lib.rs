@@ -96,7 +96,8 @@ pub fn examine(
     read: &mut dyn FnMut(&str) -> Result<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Loaded, Rejected> {
-    let (settings, findings) = settings_and_findings(file, properties, read, variables);
+    let (read, findings) = settings_and_findings(file, properties, read, variables);
+    let settings = read.map(|(settings, _)| settings);
     let Findings {
         mut errors,
         notes,
@@ -115,13 +116,33 @@ pub fn examine(
     }
 }
 
-/// What could be read, right or wrong, and all that was found.
+/// The configuration that [`load_with`] reads, as the text of a file of broker properties. Passwords are redacted.
+///
+/// # Errors
+/// Everything that is wrong with the configuration.
+pub fn export(
+    file: &str,
+    properties: &[BrokerProperties],
+    read: &mut dyn FnMut(&str) -> Result<String, String>,
+    variables: &dyn Fn(&str) -> Option<String>,
+) -> Result<String, Vec<ConfigError>> {
+    match settings_and_findings(file, properties, read, variables) {
+        (Some((_, core)), findings) if findings.errors.is_empty() => Ok(broker_properties::export(
+            &core,
+            &findings.effective,
+            Vocabulary::shared(),
+        )),
+        (_, findings) => Err(findings.errors),
+    }
+}
+
+/// What could be read, right or wrong, with its `<core>`, and all that was found.
 fn settings_and_findings(
     file: &str,
     properties: &[BrokerProperties],
     read: &mut dyn FnMut(&str) -> Result<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
-) -> (Option<Settings>, Findings) {
+) -> (Option<(Settings, xml::Element)>, Findings) {
     let mut findings = Findings::default();
     let root = xml::read(file, &mut Source { read, variables }, &mut findings);
     let core = root.and_then(|root| xml::sections::core(root, &mut findings));
@@ -131,7 +152,10 @@ fn settings_and_findings(
         broker_properties::apply(&mut core, properties, vocabulary, variables, &mut findings);
         xml::normalize::values(&mut core, vocabulary, &mut findings);
         xml::check::core(&core, vocabulary, &mut findings);
-        settings::read(&core, vocabulary, variables, &mut findings)
+        (
+            settings::read(&core, vocabulary, variables, &mut findings),
+            core,
+        )
     });
     (settings, findings)
 }

@@ -105,6 +105,11 @@ impl PropertiesFile {
         })
     }
 
+    /// The checksum that Artemis reports for a file of users or roles.
+    pub fn checksum(&self) -> u32 {
+        checksum(self.entries().map(|entry| (entry.key, entry.value)))
+    }
+
     pub fn entry(&self, key: &str) -> Option<Entry<'_>> {
         self.entries().filter(|entry| entry.key == key).last()
     }
@@ -224,6 +229,15 @@ impl<'a> Iterator for NaturalLines<'a> {
     }
 }
 
+/// The Adler-32 of `key=value` for each entry.
+pub(crate) fn checksum<'a>(entries: impl Iterator<Item = (&'a str, &'a str)>) -> u32 {
+    let mut sum = adler2::Adler32::new();
+    for part in entries.flat_map(|(key, value)| [key, "=", value]) {
+        sum.write_slice(part.as_bytes());
+    }
+    sum.checksum()
+}
+
 fn is_blank(c: char) -> bool {
     matches!(c, ' ' | '\t' | '\u{c}')
 }
@@ -293,7 +307,7 @@ fn hex_unit(chars: &mut std::str::Chars<'_>) -> Result<u16, String> {
 }
 
 /// As Java stores it: separators and leading space escaped, everything outside printable ASCII as `\uXXXX`.
-fn escape(text: &str, is_key: bool) -> String {
+pub(crate) fn escape(text: &str, is_key: bool) -> String {
     let mut out = String::with_capacity(text.len());
     for (index, c) in text.chars().enumerate() {
         match c {

@@ -134,6 +134,22 @@ fn tcp_parts(element: &Element, findings: &mut Findings) -> Option<Parts> {
     None
 }
 
+/// The host, the port and all parameters of a `tcp://` URI, unchecked; `None` for any other text.
+pub(crate) fn parameters_of(element: &Element) -> Option<Vec<(String, String)>> {
+    let parts = syntax::parse(&element.text)
+        .ok()
+        .filter(|it| it.scheme == "tcp")?;
+    let given = given(element, &parts).into_iter();
+    let mut all: Vec<_> = given.filter_map(|it| Some((it.name, it.value?))).collect();
+    let (host, port) = split_at_port(&parts.address);
+    for (name, value) in [("port", port), ("host", host)] {
+        if !value.is_empty() && all.iter().all(|(given, _)| given != name) {
+            all.insert(0, (name.to_owned(), value.to_owned()));
+        }
+    }
+    Some(all)
+}
+
 /// The parameters of the text, then those of broker properties, which replace or remove them.
 fn given(element: &Element, parts: &Parts) -> Vec<Given> {
     let is_replaced = |name: &str| element.parameters.iter().any(|added| added.name == name);

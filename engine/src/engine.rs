@@ -90,6 +90,7 @@ impl Engine {
     /// An empty engine, to be filled by [`Engine::replay`] and started by [`Engine::start`].
     pub fn new(settings: Settings, seed: u64) -> Self {
         Self {
+            management: Management::new(&settings.management),
             router: Router::new(Context::new(settings, seed)),
             depager: Depager::default(),
             consumers: Consumers::default(),
@@ -97,7 +98,6 @@ impl Engine {
             transactions: Transactions::default(),
             termini: Termini::default(),
             mqtt_sessions: MqttSessions::default(),
-            management: Management::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
             scans: Scans::default(),
@@ -174,6 +174,8 @@ impl Engine {
             .large_commits
             .resume(&mut self.router.cx, true);
         self.scans.start(&self.router, turn.now.monotonic);
+        let facts = &self.router.cx.settings.management;
+        self.management.sampler.start(facts, turn.now.monotonic);
     }
 
     /// Handles a client's command: now, or in a later turn if the work budget has ended.

@@ -15,6 +15,8 @@ use crate::audit::AuditLogger;
 pub enum Notice {
     /// A line for the audit log.
     Audit(AuditLogger, String),
+    /// A line of the logging plugin, with its id.
+    Plugin(String),
     /// The configuration has changed and is being reloaded (AMQ221056).
     Reconfiguring,
     /// The reload is complete (AMQ221087).

@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use hind_engine::management::host::HostRequest;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
 use hind_model::event::Event;
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, Ticket};
 use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
@@ -55,6 +56,8 @@ pub enum HostCommand {
     Stop(Arc<str>),
     /// Make the lock coordinator of this name request its lock (`true`) or release it.
     Lock(Arc<str>, bool),
+    /// Carry out a management operation, and answer with [`Input::Managed`](crate::input::Input::Managed) and this ticket.
+    Manage(Ticket, HostRequest),
     /// Restart: drop the node when the disk has completed its requests, and start a new one.
     Again,
     /// The node has nothing left to do: end the process with success (`true`) or failure.

@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 pub use hind_engine::flow_control::DiskSpace;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
+use hind_engine::management::host::{HostAnswer, HostState};
 use hind_engine::settings::reload::Reloadable;
 use hind_engine::storage::request::Completion;
 use hind_model::command::Command;
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, Ticket};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -55,6 +56,10 @@ pub enum Input {
     DiskSpace(DiskSpace),
     /// The configuration was reloaded.
     Configuration(Box<Reloadable>),
+    /// The answer to [`HostCommand::Manage`](crate::effect::HostCommand::Manage).
+    Managed(Ticket, Box<HostAnswer>),
+    /// The state of the host, for management.
+    HostState(Box<HostState>),
     /// An operator's request.
     Operator(Operation),
     /// A management query. [`Node::take_answers`](crate::Node::take_answers) has its answer after this turn or a later one.

@@ -17,6 +17,7 @@ mod late_tail;
 pub mod lease;
 pub mod members;
 pub mod node;
+mod node_request;
 pub mod pair;
 pub mod peer;
 pub mod query;

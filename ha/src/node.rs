@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 
 use hind_engine::engine::{Engine, Turn};
-use hind_engine::management::facts::NodeRequest;
 use hind_engine::notice::Notice;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
@@ -20,6 +19,7 @@ use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
+use crate::node_request;
 use crate::pair::{Pair, Progress, Role};
 use crate::query::Queries;
 use crate::replication::Replication;
@@ -147,7 +147,9 @@ impl Node {
         self.finish(now, effects);
         let requests = self.engine.take_node_requests();
         if !requests.is_empty() {
-            self.run_requests(requests, now, effects);
+            for request in requests {
+                node_request::run(self, request, now, effects);
+            }
             self.finish(now, effects);
         }
         self.end_queries();
@@ -159,25 +161,6 @@ impl Node {
         self.engine.begin_turn(self.work_budget);
         if let Some(replication) = &self.replication {
             self.engine.set_pair_level(replication.pair.level());
-        }
-    }
-
-    /// Carries out the management requests that concern the node and not the engine.
-    fn run_requests(&mut self, requests: Vec<NodeRequest>, now: Now, effects: &mut Effects) {
-        for request in requests {
-            match request {
-                NodeRequest::StartAcceptor(name) => effects.doors.push(HostCommand::Start(name)),
-                NodeRequest::StopAcceptor(name) => effects.doors.push(HostCommand::Stop(name)),
-                NodeRequest::StartLock(name) => effects.doors.push(HostCommand::Lock(name, true)),
-                NodeRequest::StopLock(name) => effects.doors.push(HostCommand::Lock(name, false)),
-                NodeRequest::FailOver => {
-                    if let Some(store) = &mut self.store {
-                        store.enable_failover_on_shutdown();
-                    }
-                    self.stop(now, effects);
-                }
-                NodeRequest::Meet(member) => self.on_member(member, effects),
-            }
         }
     }
 
@@ -209,6 +192,7 @@ impl Node {
             }
             Input::Member(member) => self.on_member(member, effects),
             Input::Query(request) => self.queries.waiting.push_back(*request),
+            Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
             Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
             Input::Connected(_)
@@ -219,6 +203,7 @@ impl Node {
             | Input::DiskUsage(_)
             | Input::DiskSpace(_)
             | Input::Configuration(_)
+            | Input::Managed(..)
             | Input::Time => {
                 if matches!(input, Input::Time) {
                     self.decide(now, effects, Pair::tick);
@@ -238,7 +223,9 @@ impl Node {
         match input {
             input if self.activation.serves() => self.serve(now, input, effects),
             // The engine counts the clients that have yet to leave.
-            input @ Input::Disconnected(_) if self.activation.has_ceased() => {
+            input @ (Input::Disconnected(_) | Input::Managed(..))
+                if self.activation.has_ceased() =>
+            {
                 self.serve(now, input, effects);
             }
             Input::Configuration(settings) => self.engine.configure(*settings),
@@ -408,6 +395,7 @@ impl Node {
             Input::DiskUsage(usage) => engine.disk_usage(usage.total, usage.free, turn),
             Input::DiskSpace(space) => engine.disk_space(space, turn),
             Input::Configuration(settings) => engine.reconfigure(*settings, turn),
+            Input::Managed(ticket, answer) => engine.host_answered(ticket, *answer, turn),
             Input::Time => engine.expire(turn),
             Input::Start
             | Input::Disk(_)
@@ -417,6 +405,7 @@ impl Node {
             | Input::Voters(_)
             | Input::Member(_)
             | Input::Lock(..)
+            | Input::HostState(_)
             | Input::Query(_)
             | Input::Reached(..)
             | Input::Store(_) => {

@@ -165,6 +165,11 @@ impl Store {
         self.settings.failover_on_shutdown = true;
     }
 
+    /// Overrides `failover-on-shutdown` until the node restarts.
+    pub(crate) fn set_failover_on_shutdown(&mut self, fails_over: bool) {
+        self.settings.failover_on_shutdown = fails_over;
+    }
+
     /// Whether the node restarts after it has stopped.
     pub fn restarts(&self) -> bool {
         self.is_failing_back && self.settings.standby.restart_backup

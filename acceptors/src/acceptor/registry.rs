@@ -18,6 +18,7 @@ use tokio_util::task::TaskTracker;
 use super::Acceptor;
 use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
+use crate::auth::login::LoginChecker;
 use crate::connection::SharedContext;
 use crate::logging::catalogue::acceptors;
 use crate::logging::line::Line;
@@ -199,6 +200,16 @@ impl Acceptors {
         let all = self.all.iter().map(|acceptor| &acceptor.options);
         let coordinated = all.filter(|it| it.lock.as_deref() == Some(lock));
         coordinated.map(|it| it.name.clone()).collect()
+    }
+
+    /// The keys of an acceptor that uses TLS.
+    pub(crate) fn keys_of(&self, name: &str) -> Option<Arc<hind_tls::Server>> {
+        self.named(name)?.options.tls.clone()
+    }
+
+    /// The login checker of each acceptor.
+    pub(crate) fn login_checkers(&self) -> impl Iterator<Item = &Arc<LoginChecker>> {
+        self.all.iter().map(|acceptor| &acceptor.login)
     }
 
     fn named(&self, name: &str) -> Option<Arc<Acceptor>> {

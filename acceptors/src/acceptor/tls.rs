@@ -78,3 +78,19 @@ pub fn refresh(acceptor: &str, tls: &Server) {
         )),
     }
 }
+
+/// Reloads the key store and trust store of an acceptor on an operator's request.
+///
+/// # Errors
+/// The text for the operator, if a store cannot be used.
+pub(crate) fn reload(acceptor: &str, tls: &Server) -> Result<(), String> {
+    let warnings = tls.reload().map_err(|error| {
+        format!("Cannot reload the key store and trust store of acceptor {acceptor}: {error}. It keeps its previous keys.")
+    })?;
+    let text = format!("Reloaded the key store and trust store of acceptor {acceptor}");
+    Line::server_info(text).log();
+    for warning in warnings {
+        security::CERTIFICATE_NOT_VALID.log(warning);
+    }
+    Ok(())
+}

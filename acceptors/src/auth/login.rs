@@ -94,6 +94,22 @@ pub trait Authenticator: Send + Sync {
     fn generation(&self) -> u64 {
         0
     }
+
+    /// The files of users and roles that are in force, after a reload of those that have changed.
+    fn user_files(&self) -> Vec<UserFile> {
+        Vec::new()
+    }
+}
+
+/// A file of users or roles that an [`Authenticator`] has loaded.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UserFile {
+    /// Its name, without a directory.
+    pub name: String,
+    /// The Adler-32 of its entries.
+    pub checksum: u32,
+    /// When it was loaded, in ms since 1970.
+    pub loaded: u128,
 }
 
 /// The error for a client that no login module accepts.
@@ -136,6 +152,23 @@ impl LoginChecker {
     /// See [`Authenticator::reads_certificates`].
     pub(crate) fn reads_certificates(&self) -> bool {
         self.options.authenticator.reads_certificates()
+    }
+
+    /// See [`Authenticator::user_files`].
+    pub(crate) fn user_files(&self) -> Vec<UserFile> {
+        self.options.authenticator.user_files()
+    }
+
+    /// The number of cached logins that are not too old.
+    pub(crate) fn cached_logins(&self) -> usize {
+        let (cache, now) = (self.cache.lock(), Instant::now());
+        let ages = cache.logins.values().map(|it| now.duration_since(it.since));
+        ages.filter(|age| *age < self.options.cache_for).count()
+    }
+
+    /// Forgets all cached logins.
+    pub(crate) fn clear_cache(&self) {
+        *self.cache.lock() = LoginCache::default();
     }
 
     /// Checks a login, and posts the result to `mailbox` with the login's ticket. If it fails, `rejected` is called with the

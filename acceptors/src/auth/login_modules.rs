@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::SystemTime;
 
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::authentication::{
@@ -20,7 +21,7 @@ use hind_model::security::user::{Credentials, Identity};
 use hind_tls::{Client, FileStamp};
 use parking_lot::Mutex;
 
-use super::login::{Applicant, Authenticator, Rejected};
+use super::login::{Applicant, Authenticator, Rejected, UserFile};
 use super::scram;
 use crate::auth::ldap;
 use crate::logging::catalogue::security;
@@ -106,6 +107,10 @@ impl Authenticator for WithClusterUser {
     fn generation(&self) -> u64 {
         self.others.generation()
     }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        self.others.user_files()
+    }
 }
 
 /// One realm for clients with a certificate, and another for the rest.
@@ -141,6 +146,10 @@ impl Authenticator for Dual {
         // Both only grow.
         self.certificates.generation() + self.others.generation()
     }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        [self.others.user_files(), self.certificates.user_files()].concat()
+    }
 }
 
 /// A realm with its users and roles, read again when the files change.
@@ -162,6 +171,8 @@ struct LoadedFiles {
     /// Shared with the logins under way.
     tables: Arc<Tables>,
     stamps: Vec<Stamp>,
+    /// The two files of each module.
+    files: Vec<[UserFile; 2]>,
 }
 
 /// What shows that one of the two files of a module has changed; `None` for a missing file.
@@ -176,7 +187,9 @@ impl RealmAuthenticator {
         let mut read = LoadedFiles::default();
         for module in realm.files() {
             let stamp = stamp(folder, module);
-            Arc::make_mut(&mut read.tables).put(module, table(folder, module, stamp)?);
+            let (table, files) = table(folder, module, stamp)?;
+            Arc::make_mut(&mut read.tables).put(module, table);
+            read.files.push(files);
             read.stamps.push(stamp);
         }
         let mut methods = Vec::new();
@@ -214,7 +227,8 @@ impl RealmAuthenticator {
             }
             let before = std::mem::replace(&mut read.stamps[index], now);
             match table(&self.folder, module, before) {
-                Ok(table) => {
+                Ok((table, files)) => {
+                    read.files[index] = files;
                     Arc::make_mut(&mut read.tables).put(module, table);
                     self.generation.fetch_add(1, Ordering::Release);
                 }
@@ -312,6 +326,12 @@ impl Authenticator for RealmAuthenticator {
         self.refresh(&mut self.read.lock());
         self.generation.load(Ordering::Acquire)
     }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        let mut read = self.read.lock();
+        self.refresh(&mut read);
+        read.files.concat()
+    }
 }
 
 pub(super) fn log_reload_failure(error: &io::Error) {
@@ -335,8 +355,24 @@ pub(super) fn stamp(folder: &Path, module: &PropertiesLogin) -> Stamp {
     files(folder, module).map(|path| FileStamp::of(&path))
 }
 
-fn table(folder: &Path, module: &PropertiesLogin, before: Stamp) -> io::Result<UserTable> {
-    Ok(UserTable::new(&user_files(folder, module, before)?))
+fn table(
+    folder: &Path,
+    module: &PropertiesLogin,
+    before: Stamp,
+) -> io::Result<(UserTable, [UserFile; 2])> {
+    let content = user_files(folder, module, before)?;
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+    let loaded = now.unwrap_or_default().as_millis();
+    let files = [
+        (&module.users_file, &content.users),
+        (&module.roles_file, &content.roles),
+    ];
+    let files = files.map(|(path, file)| UserFile {
+        name: path.rsplit('/').next().unwrap_or(path).to_owned(),
+        checksum: file.checksum(),
+        loaded,
+    });
+    Ok((UserTable::new(&content), files))
 }
 
 /// The content of a module's two files. One that is missing, and was missing at `before`, counts as empty.

@@ -34,6 +34,8 @@ pub struct SharedContext {
     pub backlog: Arc<Backlog>,
     /// Checks logins, unless an acceptor has its own security domain.
     pub login: Arc<LoginChecker>,
+    /// Held while the files of the instance are reloaded or changed, so that the node gets the results in order.
+    pub(crate) files: tokio::sync::Mutex<()>,
     /// The memory of connections that have not logged in.
     pub(crate) login_budget: Arc<LoginBudget>,
     /// The rate limit for log lines that clients can cause.

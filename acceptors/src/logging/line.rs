@@ -12,6 +12,8 @@ pub enum Logger {
     Bootstrap,
     /// `org.apache.activemq.audit.…`
     Audit(AuditLogger),
+    /// `org.apache.activemq.artemis.core.server.plugin.impl`
+    Plugin,
 }
 
 impl Logger {
@@ -23,6 +25,8 @@ impl Logger {
     pub const AUDIT_RESOURCE: &str = "org.apache.activemq.audit.resource";
     /// The name of [`Logger::Audit`] for [`AuditLogger::Message`].
     pub const AUDIT_MESSAGE: &str = "org.apache.activemq.audit.message";
+    /// The name of [`Logger::Plugin`].
+    pub const PLUGIN: &str = "org.apache.activemq.artemis.core.server.plugin.impl";
     /// The name of [`Logger::Bootstrap`].
     pub const BOOTSTRAP: &str = "org.apache.activemq.artemis.integration.bootstrap";
 }
@@ -98,6 +102,7 @@ impl Line {
         }
         match self.logger {
             Logger::Server => emit!(Logger::SERVER),
+            Logger::Plugin => emit!(Logger::PLUGIN),
             Logger::Bootstrap => emit!(Logger::BOOTSTRAP),
             Logger::Audit(AuditLogger::Base) => emit!(Logger::AUDIT_BASE),
             Logger::Audit(AuditLogger::Resource) => emit!(Logger::AUDIT_RESOURCE),

@@ -115,6 +115,10 @@ impl Announcer {
             .map(|what| server::RELOADING.line(format!("Reloading configuration: {what}")))
             .to_vec(),
             Notice::Audit(logger, text) => vec![Line::audit(logger, text)],
+            Notice::Plugin(text) => vec![Line {
+                logger: super::line::Logger::Plugin,
+                ..Line::server_info(text)
+            }],
             notice => {
                 let limit = limit_lines::line(&notice, self.disk);
                 vec![limit.unwrap_or_else(|| self.routing_line(notice))]

@@ -5,11 +5,13 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::management::facts::LockState;
+use hind_engine::management::host::HostAnswer;
 use hind_engine::notice::Notice;
 use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::pair::HaEvent;
 use hind_ha::shared_store::StoreRequest;
+use hind_model::id::Ticket;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
@@ -34,6 +36,8 @@ pub enum DeferredEffect {
     Lock(Arc<str>, LockState, oneshot::Sender<()>),
     /// The names of the acceptors to remove, and the acceptors to add.
     Rebuild(Vec<String>, Vec<AcceptorOptions>),
+    /// The answer to a management operation that has run in the background.
+    Managed(Ticket, HostAnswer),
     /// A request about the lock of a shared store.
     Store(StoreRequest),
     /// The number of notices that were dropped because the queue was full.

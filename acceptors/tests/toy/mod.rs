@@ -193,6 +193,8 @@ impl ToyNode {
             | Input::Voters(_)
             | Input::Member(_)
             | Input::Lock(..)
+            | Input::Managed(..)
+            | Input::HostState(_)
             | Input::Query(_)
             | Input::Reached(..)
             | Input::Store(_)

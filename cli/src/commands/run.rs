@@ -2,6 +2,7 @@
 //! `run`: loads an instance's configuration and runs the broker until it stops.
 
 mod log;
+mod management;
 mod reload;
 mod web;
 
@@ -19,11 +20,12 @@ use hind_acceptors::broker::{Broker, Ending};
 use hind_acceptors::http::WebServer;
 use hind_acceptors::logging::catalogue;
 use hind_acceptors::logging::line::Line;
-use hind_acceptors::options::{BrokerOptions, Watch};
+use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network;
 use hind_config::Level;
 use hind_config::security::login_config::Realm;
+use management::ManagedFiles;
 use reload::{BrokerFiles, LiveConfiguration, LogFiles};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -122,7 +124,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     let web = web
         .map(|web| web::start(&instance, web, &options.login))
         .transpose()?;
-    options.watches = watches(&instance, configuration, json, &live);
+    watch_files(&mut options, &instance, configuration, &notes, json, &live);
     serve(&options, &live, web.as_ref())
 }
 
@@ -189,26 +191,39 @@ fn broker_options(
     Ok(options)
 }
 
-/// The files that are read again when they change.
-fn watches(
+/// Gives the broker the files that it reads again when they change, and those that management changes.
+fn watch_files(
+    options: &mut BrokerOptions,
     instance: &Instance,
     configuration: Configuration,
+    notes: &[Remark],
     json: bool,
     live: &Arc<LiveConfiguration>,
-) -> Vec<Arc<dyn Watch>> {
-    let mut all: Vec<Arc<dyn Watch>> = Vec::new();
-    let periods = &configuration.loaded.settings.periods;
-    if let Some(period) = periods.configuration_file_refresh {
-        all.push(Arc::new(BrokerFiles {
-            instance: instance.clone(),
-            broker_xml: configuration.broker_xml,
-            files: Mutex::new(configuration.broker_files),
-            live: Arc::clone(live),
-            period,
-        }));
+) {
+    let period = configuration
+        .loaded
+        .settings
+        .periods
+        .configuration_file_refresh;
+    let broker = Arc::new(BrokerFiles {
+        instance: instance.clone(),
+        broker_xml: configuration.broker_xml,
+        status: Mutex::new(broker_properties::status(
+            &configuration.broker_files,
+            notes,
+            &[],
+        )),
+        files: Mutex::new(configuration.broker_files),
+        live: Arc::clone(live),
+        period: period.unwrap_or_default(),
+    });
+    if period.is_some() {
+        options.watches.push(Arc::<BrokerFiles>::clone(&broker));
     }
+    let realm = configuration.realms.map(|realms| realms.first);
+    options.instance = Some(Arc::new(ManagedFiles { broker, realm }));
     if let Some(period) = configuration.log.monitor_interval {
-        all.push(Arc::new(LogFiles {
+        options.watches.push(Arc::new(LogFiles {
             instance: instance.clone(),
             json,
             files: Mutex::new(configuration.log_files),
@@ -216,7 +231,6 @@ fn watches(
             period,
         }));
     }
-    all
 }
 
 /// Serves an instance until it ends.

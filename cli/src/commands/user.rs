@@ -5,13 +5,17 @@
 //! scripts written for the Java broker, and not needed.
 
 mod edit;
+mod management;
+
+pub use edit::UserFilesOnDisk;
+pub use management::manage;
 
 use crate::commands::mask;
 use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use crate::terminal;
-use edit::{UserFilesOnDisk, WriteFirst};
+use edit::WriteFirst;
 use hind_config::security::bootstrap::BootstrapUsers;
 use hind_config::security::users::UserFiles;
 use std::fmt::Display;

@@ -43,18 +43,23 @@ pub struct Configuration {
 
 /// Files that have been read, and what shows that they have changed since.
 #[derive(Debug, Default)]
-pub struct Files(Vec<(PathBuf, Option<FileStamp>)>);
+pub struct Files {
+    stamps: Vec<(PathBuf, Option<FileStamp>)>,
+    /// The sources of broker properties among them.
+    pub properties: Vec<broker_properties::Source>,
+}
 
 impl Files {
     pub fn read(&mut self, path: &Path) -> io::Result<Vec<u8>> {
         // Before it is read: what is written meanwhile is a change.
-        self.0.push((path.to_path_buf(), FileStamp::of(path)));
+        self.stamps.push((path.to_path_buf(), FileStamp::of(path)));
         fs::read(path)
     }
 
     /// The names in a folder, in order; another one among them is a change, too.
     pub fn names(&mut self, folder: &Path) -> io::Result<Vec<String>> {
-        self.0.push((folder.to_path_buf(), FileStamp::of(folder)));
+        self.stamps
+            .push((folder.to_path_buf(), FileStamp::of(folder)));
         let mut names = Vec::new();
         for entry in fs::read_dir(folder)? {
             names.push(entry?.file_name().to_string_lossy().into_owned());
@@ -69,7 +74,7 @@ impl Files {
             let now = FileStamp::of(path);
             now.is_some() && now != *stamp
         };
-        self.0.iter().any(differs)
+        self.stamps.iter().any(differs)
     }
 }
 
@@ -197,6 +202,18 @@ pub fn broker_of(
         None => Vec::new(),
     };
     broker_with(&properties, instance, path, files, notes)
+}
+
+/// The broker's configuration as the text of a file of broker properties.
+pub fn export(instance: &Instance, path: &Path) -> Result<String, Vec<Remark>> {
+    let properties = broker_properties::read(instance, &mut Files::default())?;
+    let mut read = |name: &str| {
+        let bytes = fs::read(name).map_err(|error| error.to_string())?;
+        Ok(decode_xml(&bytes).text)
+    };
+    let variable = |name: &str| variables::variable(instance, name);
+    hind_config::export(&path.to_string_lossy(), &properties, &mut read, &variable)
+        .map_err(|errors| errors.iter().map(Remark::of_error).collect())
 }
 
 fn broker_with(

@@ -25,6 +25,40 @@ impl Names {
         self.rows.iter().find(is_it).map(|row| row[2])
     }
 
+    /// The property that leads to `path` from an element of type `of`: the reverse of [`Names::target`].
+    pub fn property(&self, of: &str, path: &str) -> String {
+        /// The names with an abbreviation, and those that are preferred to the table's.
+        const SPELLED: [&str; 8] = [
+            "addressSettings",
+            "connectionTTL",
+            "connectionTTLOverride",
+            "IDCacheSize",
+            "networkCheckNIC",
+            "pageMaxConcurrentIO",
+            "persistIDCache",
+            "sendToDLAOnNoRoute",
+        ];
+        let plain = camel(path);
+        let spelled = SPELLED
+            .into_iter()
+            .find(|it| it.eq_ignore_ascii_case(&plain));
+        let listed = || {
+            let is_it = |row: &&Vec<&str>| row[0] == of && row[2].replace('?', "") == path;
+            self.rows.iter().find(is_it).map(|row| row[1])
+        };
+        spelled.or_else(listed).map_or(plain, str::to_owned)
+    }
+
+    /// Whether the values inside the child `name` are properties of its parent, whose type is `of`.
+    pub fn is_flattened(&self, of: &str, name: &str) -> bool {
+        let mut own = self.rows.iter().filter(|row| row[0] == of);
+        own.any(|row| {
+            row[2]
+                .split_once('/')
+                .is_some_and(|(first, _)| first.trim_end_matches('?') == name)
+        })
+    }
+
     /// How the properties of type `of` are written.
     pub fn all(&self, of: &str, vocabulary: &Vocabulary) -> Vec<String> {
         let own = self.rows.iter().filter(|row| row[0] == of);

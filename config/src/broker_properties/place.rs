@@ -131,11 +131,11 @@ impl<'a> Setting<'a> {
 
 /// The item type of a list.
 #[derive(Clone, Copy)]
-struct Item<'a> {
+pub(super) struct Item<'a> {
     name: &'a str,
     of: &'static str,
     /// The attribute that tells one from the other.
-    key: &'static str,
+    pub key: &'static str,
 }
 
 /// Applies properties to the tree of broker.xml.
@@ -288,7 +288,7 @@ impl Places<'_> {
     }
 
     /// What stands in a type that is a list.
-    fn item_of(&self, list: &str) -> Option<Item<'_>> {
+    pub fn item_of(&self, list: &str) -> Option<Item<'_>> {
         let words = self.vocabulary.words(list);
         let is_plain = |word: &Word| !matches!(word.value.kind, Kind::Elements(_));
         if words.iter().any(is_plain) {
@@ -297,7 +297,7 @@ impl Places<'_> {
         words.iter().rev().find_map(|word| self.item(word))
     }
 
-    fn item<'w>(&self, word: &'w Word) -> Option<Item<'w>> {
+    pub fn item<'w>(&self, word: &'w Word) -> Option<Item<'w>> {
         let Kind::Elements(of) = word.value.kind else {
             return None;
         };

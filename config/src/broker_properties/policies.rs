@@ -31,6 +31,26 @@ const POLICIES: [(&str, &[&str]); 8] = [
     ("SHARED_STORE_BACKUP", &["shared-store", "backup"]),
 ];
 
+/// The word of the policy that `<ha-policy>` holds, and the elements that lead to its settings.
+pub(super) fn word_of(policy: &Element) -> Option<(&'static str, Vec<&Element>)> {
+    let kind = policy.children.first()?;
+    let is_pair = ["replication", "shared-store"].contains(&kind.name.as_str());
+    let role = kind.children.first().filter(|_| is_pair);
+    let path: Vec<&Element> = std::iter::once(kind).chain(role).collect();
+    let names = path.iter().map(|it| match it.name.as_str() {
+        "live-only" => "primary-only",
+        "master" => "primary",
+        "slave" => "backup",
+        name => name,
+    });
+    let manager = role.and_then(|it| it.child("manager")).map(|_| "manager");
+    let names: Vec<&str> = names.chain(manager).collect();
+    let (word, _) = POLICIES
+        .iter()
+        .find(|(_, elements)| **elements == names[..])?;
+    Some((*word, path))
+}
+
 /// `HAPolicyConfiguration`, alone or with what belongs to the policy.
 pub(super) fn put(
     places: &Places<'_>,

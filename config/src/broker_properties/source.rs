@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Where properties come from: `.properties` text, JSON, and the system properties of the Java broker.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 
 use crate::error::{ConfigError, Position};
-use crate::properties_file::PropertiesFile;
+use crate::properties_file::{self, PropertiesFile};
 
 /// The properties of one file, or of the command line, in their order.
 #[derive(Clone, Debug)]
@@ -57,6 +58,27 @@ impl BrokerProperties {
             entries: pairs.into_iter().map(entry).collect(),
             is_system: true,
         }
+    }
+
+    /// The checksum of the keys and values that Artemis reports as `alder32`. A repeated key counts in its first place, with
+    /// its last value.
+    pub fn checksum(&self) -> u32 {
+        let entries = self.entries.iter();
+        let mut values: BTreeMap<&str, &str> = entries.map(|it| (&*it.key, &*it.value)).collect();
+        let prefix = if self.is_system { super::PREFIX } else { "" };
+        properties_file::checksum(self.entries.iter().filter_map(|entry| {
+            Some((entry.key.strip_prefix(prefix)?, values.remove(&*entry.key)?))
+        }))
+    }
+
+    /// The checksum of a file's bytes that Artemis reports as `fileAlder32`.
+    pub fn file_checksum(bytes: &[u8]) -> u32 {
+        adler2::adler32_slice(bytes)
+    }
+
+    /// Whether the text of a [`Note`](crate::Note) says that a property is unknown or invalid.
+    pub fn is_rejection(note: &str) -> bool {
+        note.starts_with(super::UNKNOWN) || note.ends_with(super::IGNORED)
     }
 
     /// The last value of that key.

@@ -46,9 +46,89 @@ fn what_artemis_exports_says_the_same_as_the_broker_xml_that_it_had() {
     assert_eq!(unknown, Vec::<String>::new());
     let different: Vec<_> = values(&xml)
         .difference(&values(&exported))
+        // Artemis does not export plugins.
+        .filter(|(name, _)| !name.starts_with("broker-plugins"))
         .cloned()
         .collect();
     assert_eq!(different, []);
+}
+
+#[test]
+fn what_hind_exports_says_the_same_as_its_broker_xml() {
+    let created = [
+        include_str!("../data/created/default.xml"),
+        include_str!("../data/created/clustered.xml"),
+        include_str!("../data/created/shared-store-backup.xml"),
+    ];
+    for xml in created.into_iter().chain([EXPORTED_XML]) {
+        let text = hind_config::export("broker.xml", &[], &mut |_| Ok(xml.to_owned()), &|_| None);
+        let text = text.expect("a configuration");
+        let again = changed("", &text).unwrap_or_else(|errors| panic!("{errors:#?}\n{text}"));
+        let notes = again.notes.iter().map(|note| &note.text);
+        let rejected: Vec<_> = notes
+            .filter(|it| BrokerProperties::is_rejection(it))
+            .collect();
+        assert!(rejected.is_empty(), "{rejected:#?}");
+        let (before, after) = (values(&read(xml, &[]).expect("valid")), values(&again));
+        let different: Vec<_> = before.symmetric_difference(&after).collect();
+        assert!(different.is_empty(), "{different:#?}");
+    }
+}
+
+#[test]
+fn an_export_has_artemis_names_and_no_password() {
+    let xml = EXPORTED_XML.replace("backlog=7", "keyStorePassword=hidden");
+    let text = hind_config::export("broker.xml", &[], &mut |_| Ok(xml.clone()), &|_| None);
+    let text = text.expect("a configuration");
+    for line in [
+        "clusterPassword=**redacted**",
+        "acceptorConfigurations.stomp.params.keyStorePassword=**redacted**",
+        "acceptorConfigurations.stomp.params.port=64613",
+        "HAPolicyConfiguration=REPLICATION_PRIMARY_QUORUM_VOTING",
+        "securityRoles.#.guest.send=true",
+        "addressSettings.#.addressFullMessagePolicy=BLOCK",
+        "clusterConfigurations.cc.staticConnectors=other",
+        "IDCacheSize=3000",
+        "messageCounterSamplePeriod=10000",
+    ] {
+        assert!(text.lines().any(|it| it == line), "{line} in\n{text}");
+    }
+}
+
+#[test]
+fn the_properties_of_built_in_plugins_become_options_and_a_misspelt_one_is_noted() {
+    let init = "brokerPlugins.\"org.apache.activemq.artemis.core.server.plugin.impl.LoggingActiveMQServerPlugin.class\".init";
+    let loaded = changed(
+        "",
+        &format!("{init}=LOG_SESSION_EVENTS=True,LOG_SENDING_EVENTS=no,LOG_CONSUMER_EVENT=true"),
+    );
+    let loaded = loaded.expect("a configuration");
+    let plugins = loaded.settings.node().engine.management.plugins();
+    assert_eq!(
+        plugins,
+        [hind_model::settings::PluginOption::LogSessions]
+            .into_iter()
+            .collect()
+    );
+    let is_noted =
+        |note: &hind_config::Note| note.text.ends_with("did you mean LOG_CONSUMER_EVENTS?");
+    assert!(loaded.notes.iter().any(is_noted), "{:?}", loaded.notes);
+}
+
+#[test]
+fn checksums_are_the_adler_32_of_keys_and_values() {
+    let checksum = |file, text| {
+        BrokerProperties::parse(file, text)
+            .expect("valid")
+            .checksum()
+    };
+    let expected = BrokerProperties::file_checksum(b"name=zb.c=2");
+    assert_eq!(expected, 0x188a_03bb);
+    assert_eq!(
+        checksum("a.properties", "# x\nname = y\nb.c:2\nname=z\n"),
+        expected
+    );
+    assert_eq!(checksum("a.json", r#"{"name":"z","b":{"c":2}}"#), expected);
 }
 
 #[test]

@@ -446,7 +446,8 @@ impl Process {
                 HostCommand::Close
                 | HostCommand::Start(_)
                 | HostCommand::Stop(_)
-                | HostCommand::Lock(..) => {}
+                | HostCommand::Lock(..)
+                | HostCommand::Manage(..) => {}
             }
         }
     }

@@ -128,7 +128,7 @@ impl Context {
 }
 
 /// Formats a message without its body.
-fn describe_message(message: &Message) -> impl fmt::Display {
+pub(super) fn describe_message(message: &Message) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let id = message.user_id.as_deref().unwrap_or("null");
         write!(

@@ -6,6 +6,7 @@ pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
 mod memory;
+pub(crate) mod plugin_log;
 mod schedule;
 pub(crate) mod unfinished;
 
@@ -17,6 +18,7 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, Ticket};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
+use hind_model::settings::Plugins;
 use hind_model::time::Now;
 
 use crate::consumer_key::ConsumerKey;
@@ -40,6 +42,8 @@ const ID_BLOCK: u64 = 1 << 20;
 #[derive(Debug)]
 pub(crate) struct Context {
     pub settings: Arc<Settings>,
+    /// The options of the built-in plugins.
+    pub plugins: Plugins,
     pub state: State,
     pub gate: Gate,
     /// Boxed, because the map moves its values.
@@ -89,6 +93,7 @@ impl Context {
     pub(crate) fn new(settings: Settings, seed: u64) -> Self {
         let settings = Arc::new(settings);
         Self {
+            plugins: settings.management.plugins(),
             state: State::new(settings.clone()),
             settings,
             gate: Gate::default(),

@@ -16,6 +16,7 @@ use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::plugin_log::Change;
 use crate::gate::Held;
 use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
@@ -190,6 +191,9 @@ impl Consumers {
                 client.consumers.insert(id, queue_id);
                 client.no_local |= open.no_local;
             }
+            router
+                .cx
+                .log_consumer((from, id), queue_id, Change::Opened, turn);
             return Ok(queue_id);
         }
         let max_consumers = queue.options.max_consumers;
@@ -215,6 +219,9 @@ impl Consumers {
         router.cx.set_alarm(queue_id);
         self.start_slow_checks(&mut router.cx, queue_id, turn.now.monotonic);
         restart_depaging(&mut router.cx, queue_id);
+        router
+            .cx
+            .log_consumer((from, id), queue_id, Change::Opened, turn);
         router.notify_of_consumer((from, id), queue_id, None, turn);
         router.replay_advisories(queue_id, turn);
         Ok(queue_id)
@@ -244,6 +251,9 @@ pub(crate) fn close_consumer(
         return;
     };
     router.cx.spend(BINDING);
+    router
+        .cx
+        .log_consumer(key, queue_id, Change::Closed { failed }, turn);
     router.advise_of_closed_consumer(key, turn);
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;

@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_message;
 use crate::routing::Router;
+use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{Cause, copy_of};
 use crate::storage::record::{Mark, Record};
 use crate::turn::{Turn, Unit};
@@ -158,6 +159,9 @@ pub(crate) fn expire_message(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
+    if !router.cx.plugins.is_empty() {
+        report_expiry(router, queue_id, message, turn);
+    }
     let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, None, turn);
     if let Some(Fate::Dropped(expiry_address)) = fate
         && let Some(queue) = first_dropped(&mut router.cx, queue_id, Cause::Expired)

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, LargeId, PageId, QueueId, Xid};
+use hind_model::id::{AddressId, LargeId, PageId, QueueId, Ticket, Xid};
 use hind_model::settings::DivertDeployment;
 use hind_model::topology::Topology;
 use hind_model::xa::XaError;
@@ -12,6 +12,7 @@ use hind_model::xa::XaError;
 use super::Engine;
 use crate::address::divert::Diverts;
 use crate::management::facts::{Backup, LockState, NodeRequest};
+use crate::management::host::{HostAnswer, HostState};
 use crate::merge::target::{MergeTarget, begin_merging, body_to_merge, merge_item};
 use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
@@ -92,6 +93,22 @@ impl Engine {
     /// Records the state of the other broker of the pair, for management.
     pub fn set_backup_state(&mut self, backup: Backup) {
         self.management.set_backup_state(backup);
+    }
+
+    /// Records the epoch of a replicated pair, which management shows as the activation sequence.
+    pub fn set_epoch(&mut self, epoch: u64) {
+        self.management.epoch = Some(epoch);
+    }
+
+    /// Records the state of the host, for management.
+    pub fn set_host_state(&mut self, state: HostState) {
+        self.management.set_host_state(state);
+    }
+
+    /// Takes the host's answer to a [`NodeRequest::Host`].
+    pub fn host_answered(&mut self, ticket: Ticket, answer: HostAnswer, turn: &mut Turn<'_>) {
+        self.management
+            .host_answered(&mut self.router, ticket, answer, turn);
     }
 
     /// Sets the highest format level that the other broker of the pair supports.

@@ -7,8 +7,10 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::Engine;
+use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::large_message::download::close_downloads;
+use crate::routing::plugin_events::report_connection;
 use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
 
@@ -31,6 +33,7 @@ impl Engine {
             client.since = turn.now.wall;
         }
         self.router.cx.audit_connection(client, true, turn);
+        report_connection(&mut self.router, client, true, turn);
     }
 
     /// Reports that no login module authenticated a client, for the audit log and notifications.
@@ -130,8 +133,11 @@ impl Engine {
         let state = self.router.cx.clients.get(client);
         let sessions = state.map(|state| state.sessions.keys().copied());
         for session in sessions.map(Vec::from_iter).unwrap_or_default() {
+            let lost = Change::Closed { failed: true };
+            self.router.cx.log_session(client, session, lost, turn);
             self.router.notify_of_session(client, session, false, turn);
         }
+        report_connection(&mut self.router, client, false, turn);
         let state = self.router.cx.clients.remove(client).unwrap_or_default();
         for session in state.sessions.into_values() {
             self.metadata.forget(*session);

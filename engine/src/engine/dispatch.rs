@@ -1,16 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Dispatch at the end of a turn, alternating with depaging and expiry.
 
-use hind_model::id::QueueId;
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, QueueId};
+use hind_model::message::Message;
 
 use super::Engine;
 use crate::capacity::release_capacity;
-use crate::context::Context;
+use crate::consumer_key::ConsumerKey;
 use crate::delivery::redelivery::expire_message;
-use crate::queue::dispatch::RoundLimits;
+use crate::queue::dispatch::{Guarded, RoundLimits};
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
+use crate::routing::Router;
+use crate::routing::plugin_events::report_delivery;
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -66,14 +72,15 @@ impl Engine {
             };
             cx.dirty.remove(&id);
             self.next_to_dispatch = QueueId(id.0 + 1);
-            dispatch_from(cx, id, turn);
+            dispatch_from(&mut self.router, id, turn);
         }
         self.next_to_dispatch = QueueId(0);
     }
 }
 
 /// Delivers one portion of a queue's ready messages to consumers with credit.
-fn dispatch_from(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
+fn dispatch_from(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    let cx = &mut router.cx;
     let limits = RoundLimits {
         unsettled: cx.settings.limits.unsettled,
         deliveries: cx.state.work.portion(),
@@ -92,6 +99,8 @@ fn dispatch_from(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
     if cx.settings.audit.message {
         cx.audit_delivered(id, before, &dispatched.packets, turn);
     }
+    let reported = cx.plugins.reports_deliveries();
+    let reported = reported.then(|| deliveries(&turn.events[before..], &dispatched.packets));
     let expired = dispatched.expired.into_iter();
     cx.expired.extend(expired.map(|message| (id, message)));
     cx.commit(None, &dispatched.records, false, turn);
@@ -109,4 +118,21 @@ fn dispatch_from(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
     } else if !cx.state.pages.is_empty() {
         cx.to_depage.insert(id);
     }
+    for (to, message) in reported.into_iter().flatten() {
+        report_delivery(router, id, to, &message, turn);
+    }
+}
+
+/// The consumers and messages of one dispatch: its events, and the packets that wait for the gate.
+fn deliveries(
+    events: &[(ConnectionId, Event)],
+    packets: &[Guarded],
+) -> Vec<(ConsumerKey, Arc<Message>)> {
+    let given = events.iter().filter_map(|(to, event)| match event {
+        Event::Deliver(delivery) => Some((*to, delivery)),
+        _ => None,
+    });
+    let all = given.chain(packets.iter().map(|it| (it.to, &it.delivery)));
+    all.map(|(to, it)| ((to, it.consumer), Arc::clone(&it.message)))
+        .collect()
 }

@@ -80,6 +80,17 @@ const JOBS: &[Job] = &[
         deadline: |engine, _| engine.scans.address_due,
         run: |Engine { scans, router, .. }, turn| scans.run_address_scan(router, turn),
     },
+    // `message-counter-sample-period`
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, _| engine.management.sampler.deadline(),
+        run: |engine, turn| {
+            engine
+                .management
+                .sampler
+                .run(&mut engine.router.cx, turn.now)
+        },
+    },
     // Settlements and rollbacks of many messages.
     Job {
         trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.settlements.is_empty()),

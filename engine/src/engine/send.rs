@@ -59,6 +59,9 @@ impl Engine {
     ) {
         let (ticket, routing) = (send.ticket, send.routing);
         let result = self.try_send(from, session, send, turn);
+        if let Err(refusal) = &result {
+            self.router.cx.log_refused(from, session, refusal, turn);
+        }
         // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
         if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &result)
             && let Some(address) = self.router.cx.state.addresses.id(name)

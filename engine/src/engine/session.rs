@@ -8,6 +8,7 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 use super::Engine;
 use super::deferred::ClosingSession;
 use crate::context::Context;
+use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
@@ -39,6 +40,7 @@ impl Engine {
         self.router
             .flow
             .block_on_full_disk(&mut self.router.cx, from, turn);
+        self.router.cx.log_session(from, id, Change::Opened, turn);
         self.router.notify_of_session(from, id, true, turn);
     }
 
@@ -92,6 +94,8 @@ impl Engine {
         self.router
             .flow
             .refuse_credit_requests(&mut self.router.cx, from, id, turn);
+        let change = Change::Closed { failed: lost };
+        self.router.cx.log_session(from, id, change, turn);
         self.router.notify_of_session(from, id, false, turn);
         let client = self.router.cx.clients.get_mut(from);
         if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
@@ -142,6 +146,9 @@ impl Engine {
             }
             SessionCommand::Metadata(metadata) => {
                 let result = self.set_metadata(from, id, &metadata);
+                if result.is_ok() {
+                    self.router.cx.log_metadata(from, id, &metadata, turn);
+                }
                 self.router.cx.answer(from, metadata.ticket, result, turn);
             }
             SessionCommand::Room {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_model::json::Json;
 
 use super::facts::{AcceptorFacts, LockState, NodeRequest};
+use super::host::HostRequest;
 use super::operation::{Attribute, Call, Operation, Outcome};
 use crate::failure::Failure;
 use crate::routing::notification::FACTORY;
@@ -47,6 +48,11 @@ pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
         name: "stop",
         takes: &[],
         does: |call, place, _| call.stop_acceptor(place),
+    },
+    Operation {
+        name: "reload",
+        takes: &[],
+        does: |call, place, _| call.ask_host(HostRequest::ReloadAcceptor(call.acceptor(place)?)),
     },
 ]];
 

@@ -66,7 +66,21 @@ fn parameters(request: &Request) -> String {
     if let Some(password) = password {
         *password = "****".into();
     }
+    if method == "addConnector"
+        && let Some(Json::Text(url)) = parameters.get_mut(1)
+    {
+        *url = without_secrets(url);
+    }
     format!(" with parameters: {}", Json::List(parameters))
+}
+
+/// A URL without its user and its parameters, which may hold passwords.
+fn without_secrets(url: &str) -> String {
+    match url.split_once('?') {
+        _ if url.contains('@') => "****".to_owned(),
+        Some((address, _)) => format!("{address}?****"),
+        None => url.to_owned(),
+    }
 }
 
 /// Logs the result of an operation.

@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_model::id::Ticket;
 use hind_model::topology::Member;
+
+use super::host::HostRequest;
 
 #[doc(hidden)]
 pub use crate::compat::facts::*;
@@ -62,4 +65,8 @@ pub enum NodeRequest {
     FailOver,
     /// Add a node that has announced itself to the cluster topology.
     Meet(Member),
+    /// Set whether the other broker of a shared store takes over when this one stops.
+    FailOverOnShutdown(bool),
+    /// Pass the request to the host, which answers with this ticket.
+    Host(Ticket, HostRequest),
 }

@@ -13,6 +13,8 @@ mod broker;
 mod bulk_operation;
 pub(crate) mod divert;
 pub mod facts;
+pub mod host;
+mod html;
 mod message;
 mod metrics;
 pub mod operation;
@@ -23,6 +25,7 @@ mod relocate;
 pub mod request;
 mod resource;
 mod runtime_settings;
+mod sampler;
 mod send;
 mod unsupported;
 mod view;
@@ -35,7 +38,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, PageId, SessionId};
 use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
-use hind_model::settings::AcceptorFacts;
+use hind_model::settings::{AcceptorFacts, BrokerFacts};
 use hind_model::topology::Topology;
 
 use crate::consumer_key::ConsumerKey;
@@ -52,6 +55,7 @@ use facts::{Backup, LockState, NodeRequest};
 use operation::Outcome;
 use pending_reply::{Content, PendingReply};
 use request::{Ask, Reply, Request};
+use sampler::Sampler;
 
 pub use hind_model::json;
 
@@ -75,6 +79,12 @@ pub(crate) struct Management {
     stopped_acceptors: BTreeSet<Arc<str>>,
     /// The state of each lock coordinator.
     locks: BTreeMap<Arc<str>, LockState>,
+    /// The epoch of a replicated pair.
+    pub epoch: Option<u64>,
+    /// What an operator has set in place of `failover-on-shutdown`.
+    failover_on_shutdown: Option<bool>,
+    pub sampler: Sampler,
+    host: host::Host,
     /// Requests that the node has not taken yet.
     node_requests: Vec<NodeRequest>,
     /// The size of the disk and its free space, in bytes.
@@ -88,6 +98,13 @@ pub(crate) struct Management {
 }
 
 impl Management {
+    pub(crate) fn new(facts: &BrokerFacts) -> Self {
+        Self {
+            sampler: Sampler::new(facts),
+            ..Self::default()
+        }
+    }
+
     /// Whether a bulk operation can continue at once.
     pub(crate) fn has_bulk_operations(&self) -> bool {
         !self.bulk_operations.is_empty()

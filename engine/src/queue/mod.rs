@@ -9,10 +9,12 @@ mod direct_delivery;
 pub mod dispatch;
 mod dispatch_delay;
 mod exclusive;
+mod expiry;
 pub mod group;
 mod invariants;
 mod last_value;
 pub(crate) mod listing;
+pub(crate) mod message_counter;
 mod non_destructive;
 pub mod page_cursor;
 pub(crate) mod pause;
@@ -36,7 +38,6 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::client_session::ClientSessions;
 use crate::consumer_key::ConsumerKey;
 use crate::id_map::IdMap;
 use crate::storage::record::{PagePlace, QueueRecord};
@@ -130,6 +131,8 @@ pub struct Queue {
     pub excludes: Option<Arc<str>>,
     /// The message counters since the broker started.
     pub counters: Counters,
+    /// Created by its first sample or listing.
+    pub(crate) message_counter: Option<Box<message_counter::MessageCounter>>,
     /// When the queue's timer for scheduled messages fires, ms since 1970.
     pub(crate) alarm: Option<u64>,
     /// The read position in the address's pages.
@@ -194,6 +197,7 @@ impl Queue {
             no_local_of: None,
             excludes: None,
             counters: Counters::default(),
+            message_counter: None,
             alarm: None,
             cursor: LazyCursor::default(),
             pauses: Pauses::default(),
@@ -478,22 +482,5 @@ impl Queue {
             Place::Delivering => self.delivering.subtract(message),
             Place::Held | Place::Ahead => {}
         }
-    }
-
-    /// At most `limit` messages that have expired by `wall` and are not being delivered. A message in flight to one of
-    /// `sessions` counts as being delivered, even while its client is disconnected.
-    pub(crate) fn expired(
-        &self,
-        wall: u64,
-        limit: usize,
-        sessions: &ClientSessions,
-    ) -> Vec<MessageId> {
-        let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
-        let idle = due.filter(|(_, id)| {
-            let entry = self.entries.get(*id);
-            entry.is_some_and(|entry| entry.place != Place::Delivering)
-                && !sessions.is_away(self.id(), *id)
-        });
-        idle.map(|(_, id)| *id).take(limit).collect()
     }
 }

@@ -35,6 +35,9 @@ pub(crate) fn remove_message(
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
+    if why == Departure::Acknowledged {
+        cx.log_acknowledged(queue_id, message, turn);
+    }
     let Some(queue) = cx.state.queues.get_mut(queue_id) else {
         return;
     };

@@ -11,6 +11,7 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
+use super::plugin_events::report_address;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::Turn;
@@ -155,6 +156,7 @@ impl Router {
             self.advise_of_address(from, &record, false, turn);
         }
         if existing.is_none() {
+            report_address(self, &record, true, turn);
             self.deploy_retroactive(id, turn);
         }
         id
@@ -297,6 +299,7 @@ impl Router {
             self.cx.state.put_queue(record, false);
         }
         self.start_retroactive_copy(id, turn);
+        self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
         self.advise_of_queue(from, id, false, turn);
         id
@@ -329,6 +332,7 @@ impl Router {
             .transacted
             .extract_if(transacted, |_, _| true)
             .for_each(drop);
+        self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
         self.advise_of_queue(from, id, true, turn);
         if durable {
@@ -386,6 +390,7 @@ impl Router {
             .commit(from, &[Record::AddressRemoved(id)], false, turn);
         if let Some(record) = record {
             self.undeploy_retroactive(&record.name, turn);
+            report_address(self, &record, false, turn);
             self.advise_of_address(from, &record, true, turn);
         }
     }

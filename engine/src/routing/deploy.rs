@@ -12,6 +12,7 @@ use hind_model::selector::Selector;
 use super::Router;
 use super::auto_delete::ScanPosition;
 use super::bindings::NewQueue;
+use super::plugin_events::report_address;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
 use crate::notice::Notice;
@@ -87,6 +88,14 @@ impl Router {
         self.deployment.waiting.extend(from);
         self.deployment.step = Some(Step::Retroactive(AddressId(0)));
         self.continue_deployment(turn);
+    }
+
+    /// Makes a client wait for the end of the pass, if one is in progress.
+    pub(crate) fn await_deployment(&mut self, client: ConnectionId) {
+        if self.is_deploying() {
+            self.cx.begin_job(Some(client));
+            self.deployment.waiting.push(client);
+        }
     }
 
     /// Whether a pass is in progress.
@@ -244,9 +253,11 @@ impl Router {
                 let address = state.addresses.get(id)?;
                 // A client may have added a queue since the pass deleted the others.
                 if is_gone(address) && address.queues.is_empty() {
-                    let address = address.record.name.clone();
+                    let record = address.record.clone();
                     let removed = [Record::AddressRemoved(id)];
                     self.cx.commit(None, &removed, false, turn);
+                    report_address(self, &record, false, turn);
+                    let address = record.name;
                     self.undeploy_retroactive(&address, turn);
                     turn.notices.push(Notice::AddressUndeployed { address });
                 }

@@ -13,6 +13,7 @@ pub(crate) mod fan_out;
 mod named;
 pub(crate) mod notification;
 mod on_behalf;
+pub(crate) mod plugin_events;
 mod presence;
 mod resource;
 mod retain;
@@ -206,7 +207,9 @@ impl Router {
         turn: &mut Turn<'_>,
     ) -> Routed {
         let routed = self.route_for(Purpose::Send, message, target, routing, from, turn);
-        if routed.reaches_a_queue() {
+        let has_queue = routed.reaches_a_queue();
+        self.cx.log_routed(routed.message.id, has_queue, turn);
+        if has_queue {
             return routed;
         }
         let address = self.cx.state.addresses.get(target.address);

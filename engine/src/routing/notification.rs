@@ -18,7 +18,7 @@ use crate::turn::{Turn, Unit};
 /// The acceptor factory class by which management consoles recognise a TCP acceptor.
 pub(crate) const FACTORY: &str =
     "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
-const TYPE: &str = "_AMQ_NotifType";
+pub(super) const TYPE: &str = "_AMQ_NotifType";
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 
 impl Router {
@@ -241,7 +241,7 @@ impl Router {
         }
     }
 
-    fn notify(
+    pub(super) fn notify(
         &mut self,
         address: AddressId,
         kind: &str,

@@ -169,7 +169,8 @@ impl Router {
         };
         let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
         let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
-        let is_ready = is_ready && has_capacity;
+        // Plugins report the deliveries of dispatch.
+        let is_ready = is_ready && has_capacity && !self.cx.plugins.reports_deliveries();
         let given = is_ready
             .then(|| queue.deliver_directly(message, turn.now.wall, client_sessions))
             .flatten();

@@ -67,6 +67,11 @@ impl Queues {
         Some(self.by_id.after(id).next()?.1)
     }
 
+    /// All queues, to be changed.
+    pub(crate) fn by_id_mut(&mut self) -> impl Iterator<Item = &mut Queue> {
+        self.by_id.values_mut().map(|queue| &mut **queue)
+    }
+
     /// The ids of all queues, sorted by name.
     pub fn ids(&self) -> Vec<QueueId> {
         self.by_name.values().copied().collect()

@@ -165,6 +165,7 @@ impl Node {
             "§2: the epoch never falls within one node id"
         );
         self.engine.set_backup_state(replication.pair.backup());
+        self.engine.set_epoch(state.epoch);
         if let Some(topology) = replication.pair.topology_update(state) {
             effects.topology = Some(topology);
         }

@@ -63,6 +63,12 @@ impl Plugins {
         self.0 & (1 << option as u16) != 0
     }
 
+    /// Whether each delivery is logged or notified.
+    #[inline]
+    pub const fn reports_deliveries(self) -> bool {
+        self.has(PluginOption::LogDelivering) || self.has(PluginOption::NotifyDelivered)
+    }
+
     /// Whether no option is on.
     #[inline]
     pub const fn is_empty(self) -> bool {

@@ -2,8 +2,8 @@
 //! The files of an instance whose broker runs, read again when they change (manual, chapters Configuration Reload and Logging).
 
 use super::log;
-use crate::instance::Instance;
 use crate::instance::configuration::{self, Files, Remark};
+use crate::instance::{Instance, broker_properties};
 use hind_acceptors::acceptor::tls;
 use hind_acceptors::auth::login_modules::Open;
 use hind_acceptors::logging::catalogue::configuration::{
@@ -14,6 +14,7 @@ use hind_acceptors::options::{AcceptorOptions, Input, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
 use hind_config::{Loaded, Settings};
+use hind_model::json::Json;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -47,7 +48,7 @@ fn configuration_input(settings: &Settings) -> Input {
     Input::Configuration(Box::new(settings.node().engine.into()))
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -57,6 +58,8 @@ pub struct BrokerFiles {
     pub instance: Instance,
     pub broker_xml: PathBuf,
     pub files: Mutex<Files>,
+    /// The checksums and errors of the broker properties among them.
+    pub status: Mutex<Vec<(String, Json)>>,
     pub live: Arc<LiveConfiguration>,
     pub period: Duration,
 }
@@ -67,24 +70,33 @@ impl Watch for BrokerFiles {
     }
 
     fn look(&self) -> Option<News> {
-        let mut notes = Vec::new();
-        let loaded = read_if_changed(&self.files, |files| {
-            configuration::broker_of(Some(&self.instance), &self.broker_xml, files, &mut notes)
-        })?;
-        log_warnings(&notes);
-        match loaded.and_then(|loaded| self.take(&loaded)) {
-            Ok(news) => Some(news),
-            Err(problems) => {
-                RELOAD_FAILED
-                    .log("Change detected in broker configuration file, but reload failed");
-                log_errors(&problems);
-                None
-            }
-        }
+        let have_changed = locked(&self.files).have_changed();
+        have_changed.then(|| self.reload().ok()).flatten()
     }
 }
 
 impl BrokerFiles {
+    /// Reads the files again, and logs their warnings and errors.
+    pub fn reload(&self) -> Result<News, Vec<Remark>> {
+        let (mut files, mut notes) = (Files::default(), Vec::new());
+        let loaded = configuration::broker_of(
+            Some(&self.instance),
+            &self.broker_xml,
+            &mut files,
+            &mut notes,
+        );
+        log_warnings(&notes);
+        let news = loaded.and_then(|loaded| self.take(&loaded));
+        let errors = news.as_ref().err().map_or(&[][..], Vec::as_slice);
+        if news.is_err() {
+            RELOAD_FAILED.log("Change detected in broker configuration file, but reload failed");
+            log_errors(errors);
+        }
+        *locked(&self.status) = broker_properties::status(&files, &notes, errors);
+        *locked(&self.files) = files;
+        news
+    }
+
     fn take(&self, loaded: &Loaded) -> Result<News, Vec<Remark>> {
         let mut settings = locked(&self.live.settings);
         let reload = settings.reload(&loaded.settings, assembly::is_alone(&settings));

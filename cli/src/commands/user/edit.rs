@@ -40,23 +40,25 @@ impl UserFilesOnDisk {
         let realm = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
             .and_then(|config| config.realm(&domain))
             .map_err(|errors| Failure::file(&login_config, &errors))?;
-        Self::of(instance, &realm).ok_or_else(|| {
-            Failure::new(format!(
-                "{}: the security domain {domain} has no PropertiesLoginModule whose files could be edited",
-                login_config.display()
-            ))
-        })
+        Self::of_realm(instance, &realm)
     }
 
     /// Those of the basic security manager.
     pub fn basic(instance: &Instance) -> Result<Self, Failure> {
-        let files = Self::of(instance, &realms::basic());
-        files.ok_or_else(|| Failure::new("the basic security manager has no files"))
+        Self::of_realm(instance, &realms::basic())
     }
 
-    fn of(instance: &Instance, realm: &Realm) -> Option<Self> {
-        let (users, roles) = user_files(instance, realm.properties_logins().next()?);
-        Some(Self::at(instance, &users, &roles))
+    /// Those of the realm's first properties module.
+    pub fn of_realm(instance: &Instance, realm: &Realm) -> Result<Self, Failure> {
+        let module = realm.properties_logins().next().ok_or_else(|| {
+            Failure::new(format!(
+                "{}: the security domain {} has no PropertiesLoginModule whose files could be edited",
+                instance.etc.join("login.config").display(),
+                realm.name
+            ))
+        })?;
+        let (users, roles) = user_files(instance, module);
+        Ok(Self::at(instance, &users, &roles))
     }
 
     /// The two files there.

@@ -35,7 +35,7 @@ fn file(text: &str) -> (Settings, Findings) {
         !(refused.contains(&error.element.as_str())
             && error.problem.contains("is not supported yet"))
     });
-    (settings.expect("XML"), findings)
+    (settings.expect("XML").0, findings)
 }
 
 fn core(inside: &str) -> (Settings, Findings) {

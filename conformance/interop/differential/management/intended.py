@@ -22,8 +22,6 @@ DIVERT_ERRORS = {
     "diverts/create-without-address": "Invalid divert configuration: address is missing",
     "diverts/create-without-forwarding-address": "Invalid divert configuration: forwarding-address is missing",
 }
-MISSING_ATTRIBUTES = ("ActivationSequence*|AsyncConnectionExecutionEnabled*|Connectors*|MessageCounterMaxDayCount*"
-                      "|MessageCounterSamplePeriod*|MessageExpiryThreadPriority*|*ThreadPoolMaxSize*")
 TAKES_NOTHING = "messages/target-disabled/{0}*|messages/target-purging/{0}*|messages/target-full-drop/{0}*"
 NOT_DESTROYED = "stays on its queue if no queue takes its copy"
 OTHER_USER = "`sendMessage` sends as the user who makes the request"
@@ -50,11 +48,6 @@ def without(pattern: str) -> Callable[[Observed], Any]:
 
 def dropped_copies_stored(it: Observed) -> Any:
     return it.recorded[it.cell.replace("full-drop", "full-block")][it.field]
-
-
-def missing_attribute(it: Observed) -> str:
-    name, _, error = it.field.partition(" ")
-    return f"Problem while retrieving attribute {name}" if error else ABSENT
 
 
 def xid_in_hexadecimal(it: Observed) -> list[str]:
@@ -100,7 +93,6 @@ DIFFERENCES = [
     Difference(ADDITIONAL, "queues/update-json", "result(JSON).filter-string", "a = 1"),
     Difference(ADDITIONAL, "clients/consumers-of-queue", "*.queueName|*.deliveringCount", as_in_cell("clients/consumers-json")),
     Difference(ADDITIONAL, "messages/amqp/*", "last.type", 3),
-    Difference("does not have the attributes", "attributes/broker", MISSING_ATTRIBUTES, missing_attribute),
     Difference("no statistics of producers", "clients/producers", "*.lastProducedMessageID|*.msgSent|*.msgSizeSent", ABSENT),
     Difference("no statistics of producers", "clients/producers", "*.name", ""),
     Difference("no statistics of producers", "clients/*", "*.messagesAcknowledgedAwaitingCommit", ABSENT),

@@ -27,6 +27,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         });
         Json::List(objects.collect()).to_string().into()
     }),
+    get("getActivationSequence", |of| {
+        of.management.epoch.map_or(Json::Number(-1), Into::into)
+    }),
     get("isActive", |_| true.into()),
     get("getAddressCount", |of| of.cx.state.addresses.len().into()),
     get("getAddressMemoryUsage", |of| {
@@ -41,6 +44,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         let addresses = of.cx.state.addresses.iter();
         let names = addresses.map(|address| &address.record.name);
         names.collect::<Vec<_>>().into()
+    }),
+    get("getAuthenticationCacheSize", |of| {
+        of.management.host.state.cached_logins.into()
     }),
     get("getAuthenticationFailureCount", |of| {
         of.cx.authentications.failed.into()
@@ -86,6 +92,12 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         let names = diverts.map(|divert| &divert.deployment.name);
         names.collect::<Vec<_>>().into()
     }),
+    get("isFailoverOnServerShutdown", |of| {
+        let configuration = &of.cx.settings.management.configuration;
+        let configured = configuration.get("isFailoverOnServerShutdown");
+        let set = of.management.failover_on_shutdown;
+        set.unwrap_or(configured == Some(&Json::Flag(true))).into()
+    }),
     get("getGlobalMaxSize", |of| {
         let max = of.cx.settings.global_max_bytes;
         max.map_or(Json::Number(-1), Into::into)
@@ -100,6 +112,15 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getMaxDiskUsage", |of| {
         let max = of.cx.settings.max_disk_usage;
         max.map_or(Json::Number(-1), Into::into)
+    }),
+    get("isMessageCounterEnabled", |of| {
+        of.management.sampler.is_enabled().into()
+    }),
+    get("getMessageCounterMaxDayCount", |of| {
+        of.management.sampler.max_day_count.into()
+    }),
+    get("getMessageCounterSamplePeriod", |of| {
+        of.management.sampler.period_ms.into()
     }),
     get("getMessageExpiryScanPeriod", |of| {
         let period = of.cx.settings.expiry_scan_period;
@@ -188,12 +209,19 @@ fn acceptors(of: Look<'_, ()>) -> impl Iterator<Item = (Json, Json, Json)> {
 /// `getStatus`, which Kubernetes operators poll.
 fn status(of: Look<'_, ()>) -> Json {
     let facts = &of.cx.settings.management;
+    let host = &of.management.host.state;
+    let files =
+        |files: &[(String, Json)]| Json::object([("properties", Json::Object(files.to_vec()))]);
     let server = Json::object([
+        ("jaas", files(&host.user_files)),
         ("state", "STARTED".into()),
         ("version", (&facts.version).into()),
         ("nodeId", (&of.cx.node_id).into()),
         ("identity", Json::Null),
         ("uptime", format_uptime(uptime(of)).into()),
     ]);
-    Json::object([("server", server)]).to_string().into()
+    let configuration = files(&host.properties_files);
+    Json::object([("configuration", configuration), ("server", server)])
+        .to_string()
+        .into()
 }

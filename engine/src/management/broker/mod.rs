@@ -6,7 +6,9 @@ mod attributes;
 mod clients;
 mod connectors;
 mod diverts;
+mod instance;
 mod locks;
+mod message_counters;
 mod node;
 mod queue_configuration;
 mod queues;
@@ -28,6 +30,8 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     settings::OPERATIONS,
     diverts::OPERATIONS,
     locks::OPERATIONS,
+    instance::OPERATIONS,
+    message_counters::OPERATIONS,
 ];
 
 const fn operation(

@@ -10,6 +10,7 @@ use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
 use crate::management::operation::Operation;
+use crate::management::operation::Type::Flag;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listNetworkTopology", &[], |call, (), _| {
@@ -23,6 +24,17 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             ));
         }
         management.node_requests.push(NodeRequest::FailOver);
+        Ok(Json::Null)
+    }),
+    // As in Artemis, it has no effect without a shared store.
+    operation("setFailoverOnServerShutdown", &[Flag], |call, (), with| {
+        let fails_over = with.truth(0)?;
+        let configuration = &call.router.cx.settings.management.configuration;
+        if configuration.get("isSharedStore") == Some(&Json::Flag(true)) {
+            call.management.failover_on_shutdown = Some(fails_over);
+            call.management
+                .request_of_node(NodeRequest::FailOverOnShutdown(fails_over));
+        }
         Ok(Json::Null)
     }),
     // Hind has no broker connections.

@@ -166,8 +166,6 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.router.cx.forget_grants();
         Ok(Json::Null)
     }),
-    // There is no authentication cache.
-    operation("clearAuthenticationCache", &[], |_, (), _| Ok(Json::Null)),
 ];
 
 const fn types(count: usize) -> &'static [Type] {

@@ -9,6 +9,7 @@ use hind_model::message::{Kind, Message};
 use hind_model::time::date;
 
 use super::operation;
+use crate::management::html::escaped;
 use crate::management::message::to_map;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
@@ -30,6 +31,18 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
                 true => "".into(),
                 false => Json::List(details).to_string().into(),
             })
+        },
+    ),
+    operation(
+        "listPreparedTransactionDetailsAsHTML",
+        &[],
+        |call, (), _| {
+            let tables: Vec<String> = call.details().iter().map(details_as_html).collect();
+            let tables = match tables.is_empty() {
+                true => "<p>No entry.</p>".to_owned(),
+                false => tables.concat(),
+            };
+            Ok(format!("<h3>*** Prepared Transaction Details ***</h3>{tables}").into())
         },
     ),
     operation("listHeuristicCommittedTransactions", &[], |call, (), _| {
@@ -70,6 +83,44 @@ fn detail(operation: &str, message: &Message) -> Json {
         ("message_type", kind.into()),
         ("message_properties", to_map(message, Some(256))),
     ])
+}
+
+/// One branch of `listPreparedTransactionDetailsAsJSON` as a table. As in Artemis, values are shown as JSON.
+fn details_as_html(branch: &Json) -> String {
+    let shown =
+        |of: &Json, name| escaped(&of.get(name).unwrap_or(&Json::Null).to_string()).to_string();
+    let messages = match branch.get("tx_related_messages") {
+        Some(Json::List(messages)) => messages.as_slice(),
+        _ => &[],
+    };
+    let messages = messages.iter().map(|message| {
+        let properties = match message.get("message_properties") {
+            Some(Json::Object(properties)) => properties.as_slice(),
+            _ => &[],
+        };
+        let properties = properties
+            .iter()
+            .map(|(name, value)| format!("{name}={value}, "));
+        format!(
+            "<tr><th>operation_type</th><td>{}</td><th>message_type</th><td>{}</td></tr>\
+             <tr><th>properties</th><td colspan=\"3\">{}</td></tr>",
+            shown(message, "message_operation_type"),
+            shown(message, "message_type"),
+            escaped(&properties.collect::<Vec<_>>().concat()),
+        )
+    });
+    format!(
+        "<table border=\"1\"><tr><th>creation_time</th><td>{}</td><th>xid_as_base_64</th><td colspan=\"3\">{}</td></tr>\
+         <tr><th>xid_format_id</th><td>{}</td><th>xid_global_txid</th><td>{}</td><th>xid_branch_qual</th><td>{}</td></tr>\
+         <tr><th colspan=\"6\">Message List</th></tr><tr><td colspan=\"6\">\
+         <table border=\"1\" cellspacing=\"0\" cellpadding=\"0\">{}</table></td></tr></table><br>",
+        shown(branch, "creation_time"),
+        shown(branch, "xid_as_base64"),
+        shown(branch, "xid_format_id"),
+        shown(branch, "xid_global_txid"),
+        shown(branch, "xid_branch_qual"),
+        messages.collect::<Vec<_>>().concat(),
+    )
 }
 
 impl Call<'_, '_> {

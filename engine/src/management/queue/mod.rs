@@ -4,6 +4,7 @@
 mod attributes;
 mod control;
 mod groups;
+mod message_counter;
 mod messages;
 
 use hind_model::id::QueueId;
@@ -19,6 +20,7 @@ pub(super) const OPERATIONS: &[&[Operation<QueueId>]] = &[
     GETTERS,
     control::OPERATIONS,
     groups::OPERATIONS,
+    message_counter::OPERATIONS,
 ];
 
 const fn operation(

@@ -357,6 +357,25 @@ fn a_broker_that_loses_the_lock_acknowledges_nothing_more() {
 }
 
 #[test]
+fn an_operator_turns_on_failover_on_shutdown() {
+    let mut pair = Pair::new(false);
+    let mut shared = settings(true, false);
+    let configuration = &mut shared.engine.management.configuration;
+    configuration.insert("isSharedStore".to_owned(), true.into());
+    pair.brokers[PRIMARY] = Broker::come_up(shared);
+    pair.look(PRIMARY);
+    pair.look(BACKUP);
+    let primary = &mut pair.brokers[PRIMARY];
+    primary.connect(1, "admin");
+    let set = Ask::Operation("setFailoverOnServerShutdown", "[true]");
+    primary.send(1, request("broker", &set), None);
+    primary.input(Input::Disconnected(ConnectionId(1)));
+    pair.stop(PRIMARY);
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false, true]);
+}
+
+#[test]
 fn a_forced_failover_lets_the_waiting_broker_take_over_despite_the_configuration() {
     let mut pair = Pair::serving(false);
     pair.look(PRIMARY);

@@ -4,10 +4,13 @@
 mod cli;
 mod clients;
 mod failures;
+mod host;
+mod message_counters;
 mod messages;
 mod notifications;
 mod operators;
 mod paged;
+mod plugins;
 mod queries;
 mod settings;
 

@@ -14,7 +14,7 @@ use crate::scenarios::management::{Ask, request};
 
 impl Broker {
     /// The notifications that client 1 has been given since the last look.
-    fn notifications(&mut self) -> Vec<std::sync::Arc<Message>> {
+    pub(super) fn notifications(&mut self) -> Vec<std::sync::Arc<Message>> {
         let events = std::mem::take(&mut self.events).into_iter();
         let mine = events.filter(|(to, _)| to.0 == 1);
         let messages = mine.filter_map(|(_, event)| match event {
@@ -25,7 +25,7 @@ impl Broker {
     }
 }
 
-fn property_text(message: &Message, name: &str) -> String {
+pub(super) fn property_text(message: &Message, name: &str) -> String {
     let value = message.properties.get(name);
     value.map_or_else(
         || "missing".to_owned(),

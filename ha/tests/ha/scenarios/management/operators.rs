@@ -29,6 +29,11 @@ fn a_prepared_transaction_whose_manager_is_gone_is_listed_and_committed() {
     assert_eq!(operations, ["(-) receive", "(+) send"]);
     let lines = broker.result("broker", "listPreparedTransactions", "");
     assert!(lines.contains(name.as_str().expect("a text")), "{lines}");
+    let html = broker.result("broker", "listPreparedTransactionDetailsAsHTML", "");
+    assert!(
+        html.contains(r#"<th>operation_type</th><td>\"(+) send\"</td>"#),
+        "{html}"
+    );
     let one = format!("[{name}]");
     assert_eq!(
         broker.result("broker", "commitPreparedTransaction", &one),
@@ -65,6 +70,28 @@ fn diverts_and_acceptors_are_shown() {
         format!("[{acceptor}]")
     );
     assert_eq!(broker.attribute("acceptor.artemis", "Started"), "[true]");
+}
+
+#[test]
+fn an_added_connector_survives_a_restart_and_its_password_is_hidden() {
+    let mut broker = Broker::managed(Settings::default());
+    let added = r#"["far","tcp://b:1?trustStorePassword=secret"]"#;
+    assert_eq!(broker.result("broker", "addConnector", added), "null");
+    let refused = broker.result("broker", "addConnector", r#"["bad","vm://0"]"#);
+    assert!(refused.contains("expected tcp://"), "{refused}");
+    broker.crash_and_restart();
+    broker.connect(1, "admin");
+    broker.consume(1, 1, "replies", Some(Anycast));
+    let factory = "org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory";
+    assert_eq!(
+        broker.attribute("broker", "Connectors"),
+        format!(r#"[[["far","{factory}",{{"host":"b","port":"1","trustStorePassword":"****"}}]]]"#)
+    );
+    assert_eq!(
+        broker.result("broker", "removeConnector", r#"["far"]"#),
+        "null"
+    );
+    assert_eq!(broker.attribute("broker", "ConnectorsAsJSON"), r#"["[]"]"#);
 }
 
 #[test]

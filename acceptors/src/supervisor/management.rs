@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The host's part of management: operations on files, logins and keys, reloads, and the state that attributes show.
+
+use std::sync::Arc;
+
+use hind_engine::management::host::{HostAnswer, HostRequest, HostState};
+use hind_ha::input::Input;
+use hind_model::id::Ticket;
+use hind_model::json::Json;
+use tokio::task::spawn_blocking;
+
+use super::Supervisor;
+use super::deferred::{DeferredEffect, DeferredEffects};
+use crate::acceptor::tls;
+use crate::auth::login::LoginChecker;
+use crate::connection::SharedContext;
+use crate::options::{InstanceFiles, News, Watch};
+
+/// The result of an operation, and the configuration that it has reloaded.
+type Done = Result<(Json, Option<News>), String>;
+
+impl Supervisor {
+    /// Starts an operation. Its answer comes back as [`DeferredEffect::Managed`], after the effects of a reload.
+    pub(super) fn manage(&mut self, ticket: Ticket, request: HostRequest) {
+        let instance = self.options.instance.clone();
+        match request {
+            HostRequest::ClearLoginCache => {
+                self.login_checkers().iter().for_each(|it| it.clear_cache());
+                self.answer(ticket, Ok(Json::Null));
+            }
+            HostRequest::ReloadAcceptor(name) => {
+                let keys = self.acceptors.keys_of(&name);
+                self.in_background(ticket, move || {
+                    keys.map_or(Ok(()), |keys| tls::reload(&name, &keys))?;
+                    Ok((Json::Null, None))
+                });
+            }
+            HostRequest::Users(request) => {
+                self.in_background(ticket, move || Ok((files(instance)?.users(request)?, None)));
+            }
+            HostRequest::ReloadConfiguration => {
+                self.in_background(ticket, move || {
+                    Ok((Json::Null, Some(files(instance)?.reload()?)))
+                });
+            }
+            HostRequest::ExportConfiguration => {
+                self.in_background(ticket, move || {
+                    files(instance)?.export().map(|()| (Json::Null, None))
+                });
+            }
+        }
+    }
+
+    /// Passes an answer to the node, after the state that the operation has changed.
+    pub(super) fn answer(&mut self, ticket: Ticket, answer: HostAnswer) {
+        self.report_state();
+        let answer = Box::new(answer);
+        self.context.turn.submit(Input::Managed(ticket, answer));
+    }
+
+    /// Reports the host's state to the node, if it has changed.
+    pub(super) fn report_state(&mut self) {
+        let (checkers, instance) = (self.login_checkers(), self.options.instance.as_ref());
+        let mut state = HostState {
+            cached_logins: checkers.iter().map(|it| it.cached_logins()).sum(),
+            properties_files: instance
+                .map(|it| it.properties_status())
+                .unwrap_or_default(),
+            user_files: Vec::new(),
+        };
+        for file in checkers.iter().flat_map(|it| it.user_files()) {
+            if state.user_files.iter().all(|(name, _)| *name != file.name) {
+                let status = Json::object([
+                    ("reloadTime", file.loaded.to_string().into()),
+                    ("Alder32", file.checksum.to_string().into()),
+                ]);
+                state.user_files.push((file.name, status));
+            }
+        }
+        if self.reported.as_ref() != Some(&state) {
+            self.reported = Some(state.clone());
+            self.context.turn.submit(Input::HostState(Box::new(state)));
+        }
+    }
+
+    /// The broker's checker and those of the acceptors' security domains, each once.
+    fn login_checkers(&self) -> Vec<Arc<LoginChecker>> {
+        let mut all = vec![Arc::clone(&self.context.login)];
+        for checker in self.acceptors.login_checkers() {
+            if !all.iter().any(|known| Arc::ptr_eq(known, checker)) {
+                all.push(Arc::clone(checker));
+            }
+        }
+        all
+    }
+
+    fn in_background(&self, ticket: Ticket, work: impl FnOnce() -> Done + Send + 'static) {
+        let (context, deferred) = (Arc::clone(&self.context), Arc::clone(&self.deferred));
+        tokio::spawn(async move {
+            let _files = context.files.lock().await;
+            let done = spawn_blocking(work).await;
+            let done = done.unwrap_or_else(|error| Err(format!("Internal error: {error}")));
+            let answer = done.map(|(result, news)| {
+                if let Some(news) = news {
+                    apply(news, &context, &deferred);
+                }
+                result
+            });
+            deferred.put(DeferredEffect::Managed(ticket, answer));
+        });
+    }
+}
+
+fn files(instance: Option<Arc<dyn InstanceFiles>>) -> Result<Arc<dyn InstanceFiles>, String> {
+    instance.ok_or_else(|| {
+        "This broker is embedded in a program and has no configuration files".to_owned()
+    })
+}
+
+/// Polls a resource for changes, and applies them. Never ends.
+pub(crate) async fn poll_for_changes(
+    watch: Arc<dyn Watch>,
+    context: Arc<SharedContext>,
+    deferred: Arc<DeferredEffects>,
+) {
+    loop {
+        tokio::time::sleep(watch.period()).await;
+        let _files = context.files.lock().await;
+        let watch = Arc::clone(&watch);
+        // A panic is reported by the panic hook, and changes nothing.
+        if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
+            apply(news, &context, &deferred);
+        }
+    }
+}
+
+fn apply(news: News, context: &SharedContext, deferred: &DeferredEffects) {
+    context.turn.submit(news.input);
+    if !(news.gone.is_empty() && news.come.is_empty()) {
+        deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
+    }
+}

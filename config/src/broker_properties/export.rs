@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Writes the tree of broker.xml as broker properties (`exportConfigAsProperties`): the reverse of [`super::place`].
+
+use crate::error::{Effective, Origin};
+use crate::properties_file::escape;
+use crate::uri;
+use crate::value::Kind;
+use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
+use crate::xml::Element;
+
+use super::names::Names;
+use super::place::Places;
+use super::{REDACTED, policies};
+
+const FACTORIES: &str = "org.apache.activemq.artemis.core.remoting.impl.netty";
+
+/// The properties that say the same as `core`, then the defaults of its simple elements. Secrets are redacted, and sections
+/// that Hind does not support are left out.
+pub(crate) fn export(core: &Element, effective: &[Effective], vocabulary: &Vocabulary) -> String {
+    let names = Names::new();
+    let mut export = Export {
+        places: Places {
+            vocabulary,
+            names: &names,
+        },
+        text: String::new(),
+    };
+    export.element("", core, ROOT);
+    for default in effective.iter().filter(|it| it.origin == Origin::Default) {
+        let word = vocabulary.word(ROOT, Place::Element, &default.name);
+        let is_valid = |word: &Word| word.value.refuse(&default.value).is_none();
+        if word.is_some_and(is_valid)
+            && !default.value.is_empty()
+            && core.child(&default.name).is_none()
+        {
+            export.line(&names.property(ROOT, &default.name), &default.value);
+        }
+    }
+    export.text
+}
+
+struct Export<'a> {
+    places: Places<'a>,
+    text: String,
+}
+
+impl Export<'_> {
+    fn line(&mut self, key: &str, value: &str) {
+        let last = key.rsplit('.').next().unwrap_or(key).to_lowercase();
+        let is_secret = last.contains("password") && !["true", "false"].contains(&value);
+        let value = if is_secret || value.starts_with("ENC(") {
+            REDACTED
+        } else {
+            value
+        };
+        // `#` starts a comment only at the beginning of a line.
+        self.text += &escape(key, true).replace("\\#", "#");
+        self.text.push('=');
+        self.text += &escape(value, false);
+        self.text.push('\n');
+    }
+
+    /// Writes an element of type `of`. `prefix` is empty or ends with a dot.
+    fn element(&mut self, prefix: &str, element: &Element, of: &str) {
+        match of {
+            "ha-policy" => self.policy(prefix, element),
+            "security-settings" => self.permissions(prefix, element),
+            "transportType" => self.transport(prefix, element),
+            "addressType" => self.address(prefix, element),
+            "broker-plugins/broker-plugin" => self.plugin(prefix, element),
+            // Only the file store is supported, and a URI has been expanded to a cluster connection.
+            "storeType" | "cluster-connectionUriType" => {}
+            _ => {
+                for attribute in element.attributes.iter().filter(|it| it.name != "match") {
+                    let name = self.places.names.property(of, &attribute.name);
+                    self.line(&format!("{prefix}{name}"), &attribute.value);
+                }
+                let vocabulary = self.places.vocabulary;
+                let words = vocabulary.words(of).iter();
+                for word in words.filter(|it| it.place == Place::Element) {
+                    self.children(prefix, element, of, word);
+                }
+            }
+        }
+    }
+
+    /// Writes the children of `parent` that are called `word`.
+    fn children(&mut self, prefix: &str, parent: &Element, of: &str, word: &Word) {
+        if parent.child(word.name).is_none() {
+            return;
+        }
+        let names = self.places.names;
+        let key = format!("{prefix}{}", names.property(of, word.name));
+        let inner = match word.value.kind {
+            Kind::Elements(inner) => inner,
+            Kind::Secret => return self.line(&key, REDACTED),
+            _ => return self.line(&key, &texts(parent, word.name)),
+        };
+        if !matches!(word.status, Status::Supported | Status::Inherited) {
+            return;
+        }
+        let identifier = self.places.item(word).map(|item| item.key);
+        let is_list = self.places.item_of(of).is_some();
+        for child in parent.all(word.name) {
+            if names.is_flattened(of, word.name) {
+                self.flattened(prefix, child, of);
+            } else if let Some(id) = identifier.and_then(|key| child.attribute(key)) {
+                let list = if is_list {
+                    prefix.trim_end_matches('.')
+                } else {
+                    &key
+                };
+                let class = if id.name == "class-name" {
+                    ".class"
+                } else {
+                    ""
+                };
+                let item = format!("{list}.{}", quoted(&format!("{}{class}", id.value)));
+                match child.attribute("value") {
+                    Some(value) => self.line(&item, &value.value),
+                    None => self.element(&format!("{item}."), child, inner),
+                }
+            } else {
+                self.element(&format!("{key}."), child, inner);
+            }
+        }
+    }
+
+    /// Writes the values of `child` as properties of its parent, whose type is `of`.
+    fn flattened(&mut self, prefix: &str, child: &Element, of: &str) {
+        let list = child
+            .children
+            .first()
+            .map(|it| (&it.name, texts(child, &it.name)));
+        let attributes = child
+            .attributes
+            .iter()
+            .map(|it| (&it.name, it.value.clone()));
+        for (name, value) in list.into_iter().chain(attributes) {
+            let name = self
+                .places
+                .names
+                .property(of, &format!("{}/{name}", child.name));
+            self.line(&format!("{prefix}{name}"), &value);
+        }
+    }
+
+    fn policy(&mut self, prefix: &str, policy: &Element) {
+        let Some((word, path)) = policies::word_of(policy) else {
+            return;
+        };
+        self.line(prefix.trim_end_matches('.'), word);
+        let vocabulary = self.places.vocabulary;
+        let of = path.iter().try_fold("ha-policy", |of, element| {
+            match vocabulary
+                .word(of, Place::Element, &element.name)?
+                .value
+                .kind
+            {
+                Kind::Elements(inner) => Some(inner),
+                _ => None,
+            }
+        });
+        if let (Some(of), Some(settings)) = (of, path.last()) {
+            self.element(prefix, settings, of);
+        }
+    }
+
+    /// Properties have no role mappings, so a mapped role gets its permissions directly.
+    fn permissions(&mut self, prefix: &str, settings: &Element) {
+        for setting in settings.all("security-setting") {
+            let pattern = quoted(value_of(setting, "match"));
+            for permission in setting.all("permission") {
+                let roles = split(value_of(permission, "roles")).flat_map(|role| {
+                    let mappings = settings.all("role-mapping");
+                    let mappings = mappings.filter(move |it| value_of(it, "from") == role);
+                    std::iter::once(role).chain(mappings.flat_map(|it| split(value_of(it, "to"))))
+                });
+                let kind = value_of(permission, "type");
+                for role in roles {
+                    self.line(
+                        &format!("{prefix}{pattern}.{}.{kind}", quoted(role)),
+                        "true",
+                    );
+                }
+            }
+        }
+    }
+
+    fn transport(&mut self, prefix: &str, element: &Element) {
+        let Some(parameters) = uri::parameters_of(element) else {
+            return;
+        };
+        let side = if element.name == "acceptor" {
+            "Acceptor"
+        } else {
+            "Connector"
+        };
+        let factory = format!("{FACTORIES}.Netty{side}Factory");
+        self.line(&format!("{prefix}factoryClassName"), &factory);
+        for attribute in &element.attributes {
+            let name = self.places.names.property("transportType", &attribute.name);
+            self.line(&format!("{prefix}{name}"), &attribute.value);
+        }
+        for (name, value) in parameters {
+            self.line(&format!("{prefix}params.{}", quoted(&name)), &value);
+        }
+    }
+
+    fn address(&mut self, prefix: &str, address: &Element) {
+        let name = value_of(address, "name");
+        self.line(&format!("{prefix}name"), name);
+        for group in &address.children {
+            for queue in group.all("queue") {
+                let prefix = format!("{prefix}queueConfigs.{}.", quoted(value_of(queue, "name")));
+                self.line(&format!("{prefix}address"), name);
+                self.line(&format!("{prefix}routingType"), &group.name.to_uppercase());
+                self.element(&prefix, queue, "queueType");
+            }
+        }
+        let types: Vec<_> = address
+            .children
+            .iter()
+            .map(|it| it.name.to_uppercase())
+            .collect();
+        self.line(&format!("{prefix}routingTypes"), &types.join(","));
+    }
+
+    fn plugin(&mut self, prefix: &str, plugin: &Element) {
+        let pair = |it| format!("{}={}", value_of(it, "key"), value_of(it, "value"));
+        let pairs: Vec<String> = plugin.all("property").map(pair).collect();
+        self.line(&format!("{prefix}init"), &pairs.join(","));
+    }
+}
+
+fn value_of<'a>(element: &'a Element, attribute: &str) -> &'a str {
+    element.attribute(attribute).map_or("", |it| &it.value)
+}
+
+/// The texts of the children of that name, separated by commas.
+fn texts(parent: &Element, name: &str) -> String {
+    let texts: Vec<&str> = parent.all(name).map(|it| it.text.as_str()).collect();
+    texts.join(",")
+}
+
+fn split(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|it| !it.is_empty())
+}
+
+/// A name as one part of a key.
+fn quoted(name: &str) -> String {
+    match name.contains('.') {
+        true => format!("\"{name}\""),
+        false => name.to_owned(),
+    }
+}

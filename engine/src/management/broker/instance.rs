@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's operations on the files of its instance and on logins. The host carries them out.
+
+use std::sync::Arc;
+
+use super::operation;
+use crate::failure::Failure;
+use crate::management::host::{HostRequest, Password, UserRequest};
+use crate::management::operation::Type::{Flag, Text};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+
+/// The maximum length of a user's name, password or list of roles.
+const BYTES_MAX: usize = 4_096;
+
+pub(super) const OPERATIONS: &[Operation<()>] = &[
+    operation("addUser", &[Text, Text, Text, Flag], |call, (), with| {
+        let password = Password {
+            text: with.name(1)?,
+            is_plaintext: with.truth(3)?,
+        };
+        call.users(
+            with,
+            UserRequest::Add(with.name(0)?, password, with.name(2)?),
+        )
+    }),
+    // Artemis stores the password of this overload as it is.
+    operation("resetUser", &[Text, Text, Text], |call, (), with| {
+        call.reset_user(with, true)
+    }),
+    operation("resetUser", &[Text, Text, Text, Flag], |call, (), with| {
+        call.reset_user(with, with.truth(3)?)
+    }),
+    operation("removeUser", &[Text], |call, (), with| {
+        call.users(with, UserRequest::Remove(with.name(0)?))
+    }),
+    operation("listUser", &[Text], |call, (), with| {
+        call.users(with, UserRequest::List(given(with, 0)))
+    }),
+    operation("reloadConfigurationFile", &[], |call, (), _| {
+        call.ask_host(HostRequest::ReloadConfiguration)
+    }),
+    operation("exportConfigAsProperties", &[], |call, (), _| {
+        call.ask_host(HostRequest::ExportConfiguration)
+    }),
+    operation("clearAuthenticationCache", &[], |call, (), _| {
+        call.ask_host(HostRequest::ClearLoginCache)
+    }),
+];
+
+/// A parameter that is neither `null` nor empty.
+fn given(with: Arguments<'_>, place: usize) -> Option<Arc<str>> {
+    with.text(place).filter(|it| !it.is_empty()).map(Into::into)
+}
+
+impl Call<'_, '_> {
+    fn reset_user(&mut self, with: Arguments<'_>, is_plaintext: bool) -> Outcome {
+        let password = given(with, 1).map(|text| Password { text, is_plaintext });
+        self.users(
+            with,
+            UserRequest::Reset(with.name(0)?, password, given(with, 2)),
+        )
+    }
+
+    fn users(&mut self, with: Arguments<'_>, request: UserRequest) -> Outcome {
+        let mut texts = with.0.iter().filter_map(|it| it.as_text());
+        if texts.any(|text| text.len() > BYTES_MAX) {
+            return Err(Failure::new(format!(
+                "A user's name, password and list of roles may each have at most {BYTES_MAX} bytes"
+            )));
+        }
+        self.ask_host(HostRequest::Users(request))
+    }
+}

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Finds the expired messages of a queue.
+
+use hind_model::id::MessageId;
+
+use super::{Place, Queue};
+use crate::client_session::ClientSessions;
+
+impl Queue {
+    /// At most `limit` messages that have expired by `wall` and are not being delivered. A message in flight to one of
+    /// `sessions` counts as being delivered, even while its client is disconnected.
+    pub(crate) fn expired(
+        &self,
+        wall: u64,
+        limit: usize,
+        sessions: &ClientSessions,
+    ) -> Vec<MessageId> {
+        let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
+        let idle = due.filter(|(_, id)| {
+            let entry = self.entries.get(*id);
+            entry.is_some_and(|entry| entry.place != Place::Delivering)
+                && !sessions.is_away(self.id(), *id)
+        });
+        idle.map(|(_, id)| *id).take(limit).collect()
+    }
+}

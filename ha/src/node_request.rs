@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Carries out the management requests that concern the node or the host, and not the engine.
+
+use hind_engine::management::facts::NodeRequest;
+use hind_model::time::Now;
+
+use crate::effect::{Effects, HostCommand};
+use crate::node::Node;
+
+pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut Effects) {
+    let commands = &mut effects.doors;
+    match request {
+        NodeRequest::StartAcceptor(name) => commands.push(HostCommand::Start(name)),
+        NodeRequest::StopAcceptor(name) => commands.push(HostCommand::Stop(name)),
+        NodeRequest::StartLock(name) => commands.push(HostCommand::Lock(name, true)),
+        NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
+        NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
+        NodeRequest::FailOver => {
+            if let Some(store) = &mut node.store {
+                store.enable_failover_on_shutdown();
+            }
+            node.stop(now, effects);
+        }
+        NodeRequest::FailOverOnShutdown(fails_over) => {
+            if let Some(store) = &mut node.store {
+                store.set_failover_on_shutdown(fails_over);
+            }
+        }
+        NodeRequest::Meet(member) => node.on_member(member, effects),
+    }
+}
