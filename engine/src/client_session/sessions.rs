@@ -2,6 +2,7 @@
 //! The table of MQTT sessions, and how journal records change it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::client_session::SessionExpiry;
@@ -144,6 +145,15 @@ impl ClientSessions {
     pub fn iter(&self) -> impl Iterator<Item = &ClientSession> {
         let ids = self.by_client.values();
         ids.filter_map(|id| self.get(*id))
+    }
+
+    /// The sessions from a client id on, ordered by it.
+    pub(crate) fn by_client_from<'a>(
+        &'a self,
+        from: Bound<&str>,
+    ) -> impl Iterator<Item = &'a ClientSession> + use<'a> {
+        let ids = self.by_client.range::<str, _>((from, Bound::Unbounded));
+        ids.filter_map(|(_, id)| self.get(*id))
     }
 
     /// Whether a message was in flight when its client disconnected, and waits on its queue for redelivery.

@@ -31,7 +31,7 @@ pub(super) fn has_surplus(cx: &Context, id: ClientSessionId) -> bool {
 }
 
 /// Marks a disconnected session as expired.
-fn mark_expired(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
+pub(crate) fn mark_expired(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
     let session = cx.state.client_sessions.get_mut(id);
     let Some(session) =
         session.filter(|it| (it.left, it.expiry) != (LONG_AGO, SessionExpiry::AT_ONCE))

@@ -4,7 +4,7 @@
 
 mod acknowledge;
 pub(crate) mod attach;
-mod ending;
+pub(crate) mod ending;
 mod takeover;
 mod unsubscribe;
 mod will;

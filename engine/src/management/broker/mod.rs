@@ -9,6 +9,7 @@ mod diverts;
 mod instance;
 mod locks;
 mod message_counters;
+mod mqtt_sessions;
 mod node;
 mod queue_configuration;
 mod queues;
@@ -25,6 +26,7 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     queues::OPERATIONS,
     clients::OPERATIONS,
     connectors::OPERATIONS,
+    mqtt_sessions::OPERATIONS,
     node::OPERATIONS,
     transactions::OPERATIONS,
     settings::OPERATIONS,

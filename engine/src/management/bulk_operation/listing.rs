@@ -3,10 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::id::MessageId;
 use hind_model::json::Json;
 use hind_model::message::Message;
+use hind_model::message::properties::ORIGINAL_QUEUE;
 use hind_model::selector::Selector;
 
+use crate::management::details::{Extent, to_details};
 use crate::management::message::{shown, to_composite, to_map};
 
 /// The shape of the result.
@@ -18,6 +21,8 @@ pub(in crate::management) enum Form {
     MapsAsText,
     /// A list as consoles show it, with bodies.
     Composites,
+    /// A list as Hind's console shows it.
+    Details(Extent),
     /// The first map as JSON text.
     First,
     /// The first map inside a list, as JSON text; an empty map if there is no message.
@@ -30,6 +35,8 @@ pub(in crate::management) enum Form {
     Count,
     /// As JSON text, the number of messages for each value of a property.
     CountBy(Option<String>),
+    /// A list of the queues that the messages came from, each with its number of messages.
+    CountByOrigin,
 }
 
 /// A request to list or count messages, and its result so far.
@@ -37,6 +44,8 @@ pub(in crate::management) enum Form {
 pub(in crate::management) struct Listing {
     /// Lists scheduled messages, not the ready ones.
     pub of_scheduled: bool,
+    /// Lists only this message, ready or scheduled.
+    pub only: Option<MessageId>,
     /// How many more messages are examined, matching or not. If there are further ones, the result is truncated.
     pub examined_max: usize,
     /// How many more matches are skipped.
@@ -59,6 +68,7 @@ impl Listing {
     pub fn new(form: Form, filter: Option<Selector>) -> Self {
         Self {
             of_scheduled: false,
+            only: None,
             examined_max: usize::MAX,
             skipped: 0,
             rows_wanted: usize::MAX,
@@ -84,6 +94,7 @@ impl Listing {
 
     /// Examines the next message.
     pub fn add(&mut self, message: &Message, attempts: u32, is_scheduled: bool) {
+        let is_scheduled = is_scheduled && self.only.is_none();
         // Artemis's limit counts ready messages only. A search for scheduled ones counts all, so that it ends in a long backlog.
         if is_scheduled && !self.of_scheduled || self.is_done() {
             return;
@@ -93,6 +104,9 @@ impl Listing {
             return;
         };
         self.examined_max = left;
+        if self.only.is_some_and(|id| id != message.id) {
+            return;
+        }
         let matches = |filter: &Selector| filter.matches(message);
         if is_scheduled != self.of_scheduled || !self.filter.as_ref().is_none_or(matches) {
             return;
@@ -117,6 +131,17 @@ impl Listing {
                 let value = found.map_or("null".into(), |(_, it)| shown(it, None).to_word());
                 *self.counts.entry(value).or_default() += 1;
             }
+            Form::CountByOrigin => {
+                let origin = message.properties.text(ORIGINAL_QUEUE).unwrap_or_default();
+                if let Some(count) = self.counts.get_mut(origin) {
+                    *count += 1;
+                } else if self.counts.len() < self.rows_max {
+                    self.counts.insert(origin.to_owned(), 1);
+                }
+            }
+            Form::Details(extent) => self
+                .rows
+                .push(to_details(message, attempts, *extent, limit)),
             Form::Composites => self.rows.push(to_composite(message, attempts, limit)),
             Form::FirstTimestamp | Form::FirstAge => self.rows.push(message.timestamp.into()),
             _ => self.rows.push(to_map(message, limit)),
@@ -127,7 +152,7 @@ impl Listing {
     pub fn result(mut self, wall: u64) -> Json {
         let text = |json: Json| Json::from(json.to_string());
         match self.form {
-            Form::Maps | Form::Composites => Json::List(self.rows),
+            Form::Maps | Form::Composites | Form::Details(_) => Json::List(self.rows),
             Form::MapsAsText => text(Json::List(self.rows)),
             Form::First => text(self.rows.pop().into()),
             Form::FirstInList => text(vec![self.rows.pop().unwrap_or(Json::object([]))].into()),
@@ -137,6 +162,12 @@ impl Listing {
                 sent.map(|it| wall.saturating_sub(it.unsigned_abs())).into()
             }
             Form::Count => self.counts.values().sum::<u64>().into(),
+            Form::CountByOrigin => {
+                let row = |(origin, count): (String, u64)| {
+                    Json::object([("originalQueue", origin.into()), ("count", count.into())])
+                };
+                Json::List(self.counts.into_iter().map(row).collect())
+            }
             Form::CountBy(_) => {
                 let counts = self.counts.into_iter();
                 let counts = counts.map(|(value, count)| (value, count.into()));

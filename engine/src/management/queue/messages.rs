@@ -125,7 +125,12 @@ impl Call<'_, '_> {
     }
 
     /// A listing within Hind's own limits.
-    fn listing(&self, id: QueueId, form: Form, by: Option<&str>) -> Result<Listing, Failure> {
+    pub(super) fn listing(
+        &self,
+        id: QueueId,
+        form: Form,
+        by: Option<&str>,
+    ) -> Result<Listing, Failure> {
         let mut listing = Listing::new(form, filter(by)?);
         let (_, settings) = self.queue_and_settings(id)?;
         listing.value_size_max = settings.management_message_attribute_size_limit;

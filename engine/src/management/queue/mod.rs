@@ -5,6 +5,7 @@ mod attributes;
 mod control;
 mod groups;
 mod message_counter;
+mod inspection;
 mod messages;
 
 use hind_model::id::QueueId;
@@ -21,6 +22,7 @@ pub(super) const OPERATIONS: &[&[Operation<QueueId>]] = &[
     control::OPERATIONS,
     groups::OPERATIONS,
     message_counter::OPERATIONS,
+    inspection::OPERATIONS,
 ];
 
 const fn operation(

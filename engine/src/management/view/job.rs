@@ -33,6 +33,11 @@ pub(in crate::management) trait Row: fmt::Debug + 'static {
     fn handle(&self) -> Self::Handle;
     /// `None` if the row no longer exists.
     fn find<'a>(cx: &'a Context, handle: &'a Self::Handle) -> Option<&'a Self>;
+
+    /// The units of work of columns whose cost grows with the row.
+    fn extra_units(&self, _: &Context) -> u64 {
+        0
+    }
 }
 
 /// A list in progress, whatever its kind of row.
@@ -116,7 +121,7 @@ impl<T: Row> ListJob for Listing<T> {
             units += 1;
             if let Some(mut cursor) = self.cursor.take() {
                 let has_more = T::visit_next(look.cx, &mut cursor, &mut |row| {
-                    units += SELECTING;
+                    units += SELECTING + row.extra_units(look.cx);
                     self.select(look.on(row));
                 });
                 self.cursor = has_more.then_some(cursor);
@@ -129,7 +134,7 @@ impl<T: Row> ListJob for Listing<T> {
             if self.skipped > 0 {
                 self.skipped -= 1;
             } else if let Some(row) = T::find(look.cx, &handle) {
-                units += self.list.columns.len() as u64;
+                units += self.list.columns.len() as u64 + row.extra_units(look.cx);
                 let comma = if self.text.is_empty() { "" } else { "," };
                 let row = self.list.row(look.on(row));
                 write!(self.text, "{comma}{row}").expect("a string accepts any text");

@@ -7,6 +7,7 @@
 mod addresses;
 pub(crate) mod clients;
 mod job;
+mod mqtt_sessions;
 mod queues;
 
 use hind_model::json::Json;
@@ -18,6 +19,7 @@ pub(super) use addresses::ADDRESSES;
 pub(super) use clients::{CONNECTIONS, CONSUMERS, ConnectionRow, PRODUCERS, SESSIONS, SessionRow};
 pub(super) use job::ListJob;
 use job::{AllRows, Listing, Row};
+pub(super) use mqtt_sessions::MQTT_SESSIONS;
 pub(super) use queues::QUEUES;
 
 /// The maximum number of rows in one reply.

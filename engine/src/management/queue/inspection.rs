@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Hind's own operations for looking at messages, which the console uses. Artemis's cannot find a message by its id, page through
+//! scheduled and delivering ones, or count beyond `management-browse-page-size`.
+
+use hind_model::id::{MessageId, QueueId};
+
+use super::operation;
+use crate::failure::Failure;
+use crate::management::bulk_operation::{Form, Task};
+use crate::management::details::Extent;
+use crate::management::operation::Type::{Number, Text};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::view::ROWS_MAX;
+
+/// The most messages that `browseMessages` returns.
+const PREVIEWS_MAX: usize = 200;
+/// The most origins that `countMessagesByOrigin` returns.
+const ORIGINS_MAX: usize = 1_000;
+
+pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
+    operation("browseMessage", &[Number], |call, id, with| {
+        call.browse_message(id, with)
+    }),
+    operation(
+        "browseMessages",
+        &[Text, Text, Number, Number],
+        |call, id, with| call.browse_messages(id, with),
+    ),
+    operation("countMessagesByOrigin", &[], |call, id, _| {
+        let mut listing = call.listing(id, Form::CountByOrigin, None)?;
+        listing.rows_max = ORIGINS_MAX;
+        call.start_bulk_operation(id, Task::List(listing))
+    }),
+];
+
+impl Call<'_, '_> {
+    /// `browseMessage(id)`: a list of that message, or an empty one.
+    fn browse_message(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
+        let message = MessageId(u64::try_from(with.count(0)?).unwrap_or(0));
+        let mut listing = self.listing(id, Form::Details(Extent::WHOLE), None)?;
+        (listing.only, listing.rows_wanted) = (Some(message), 1);
+        let Some(entry) = self.queue(id)?.entry(message) else {
+            return self.start_bulk_operation(id, Task::List(listing));
+        };
+        listing.add(&entry.message, entry.attempts, false);
+        Ok(listing.result(self.turn.now.wall))
+    }
+
+    /// `browseMessages(state, filter, skipped, count)`.
+    fn browse_messages(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
+        let mut listing = self.listing(id, Form::Details(Extent::PREVIEW), with.text(1))?;
+        listing.skipped = usize::try_from(with.count(2)?).unwrap_or(0);
+        listing.rows_wanted = usize::try_from(with.count(3)?)
+            .unwrap_or(0)
+            .min(PREVIEWS_MAX);
+        match &*with.name(0)? {
+            "ready" => {}
+            "scheduled" => listing.of_scheduled = true,
+            "delivering" => {
+                let queue = self.queue(id)?;
+                let held = queue
+                    .consumers
+                    .values()
+                    .flat_map(|consumer| consumer.unsettled.iter());
+                for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {
+                    listing.add(&entry.message, entry.attempts, false);
+                }
+                return Ok(listing.result(self.turn.now.wall));
+            }
+            other => {
+                let why = format!("Invalid state {other}; expected ready, scheduled or delivering");
+                return Err(Failure::new(why));
+            }
+        }
+        self.start_bulk_operation(id, Task::List(listing))
+    }
+}
