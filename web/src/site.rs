@@ -170,7 +170,13 @@ impl Site {
         };
         let caller = caller(identity, arrival.remote);
         let (user, token) = (&*caller.identity.user, &*token);
-        let visit = Visit { user, token, base };
+        let status = &self.monitor.status();
+        let visit = Visit {
+            user,
+            token,
+            base,
+            status,
+        };
         self.console
             .handle(self.guarded(&caller), request, path, &visit)
             .await

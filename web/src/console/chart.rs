@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The charts of rates and backlog, as SVG that needs neither script nor inline styles.
+
+use askama::Template;
+
+use super::context::Context;
+use super::history::{BROKER_SPAN, Counter, QUEUE_SPAN, Series};
+use super::text;
+use super::widget::{Link, Tile};
+
+/// The size of the view box, which the style sheet stretches.
+const WIDTH: f64 = 600.0;
+const HEIGHT: f64 = 100.0;
+
+/// A range of time that a chart can show, in ms.
+#[derive(Clone, Copy, Debug)]
+struct Range {
+    /// The value of the parameter `range`; empty for the default.
+    key: &'static str,
+    span: u64,
+    step: u64,
+}
+
+const DEFAULT: Range = range("", 300_000, 5_000);
+const RANGES: [Range; 4] = [
+    range("minute", 60_000, 2_000),
+    DEFAULT,
+    range("hour", QUEUE_SPAN, 60_000),
+    range("day", BROKER_SPAN, 900_000),
+];
+
+const fn range(key: &'static str, span: u64, step: u64) -> Range {
+    Range { key, span, step }
+}
+
+/// Both charts, and the choice of their range.
+#[derive(Template, Debug)]
+#[template(path = "charts.html")]
+pub struct Charts {
+    ranges: Vec<Link>,
+    span: String,
+    charts: [Chart; 2],
+}
+
+#[derive(Debug)]
+struct Chart {
+    title: &'static str,
+    /// The labels of the top and the middle of the axis.
+    axis: [String; 2],
+    lines: Vec<Line>,
+    /// A strip for each time, whose tooltip has the values: left edge, width and text.
+    strips: Vec<(String, String, String)>,
+}
+
+#[derive(Debug)]
+struct Line {
+    label: &'static str,
+    class: &'static str,
+    points: String,
+    /// The points, closed along the bottom.
+    area: String,
+}
+
+/// The label, the class and the values of a line.
+type Values<'a> = (&'static str, &'static str, &'a dyn Fn(u64) -> Option<f64>);
+
+impl Charts {
+    /// The charts of a series that reaches back for `span_max`.
+    pub fn new(cx: &Context<'_>, series: &Series, span_max: u64) -> Self {
+        let ranges = RANGES.into_iter().filter(|range| range.span <= span_max);
+        let chosen = ranges
+            .clone()
+            .find(|range| range.key == cx.parameters.get("range"));
+        let chosen = chosen.unwrap_or(DEFAULT);
+        let label = |range: Range| text::duration(range.span / 1_000);
+        let times = chosen.times(series);
+        let rate = |counter: Counter, time| series.rate_before(counter, time, chosen.step);
+        let rates: [Values<'_>; 2] = [
+            ("In", "in", &|time| rate(|it| it.added, time)),
+            ("Out", "out", &|time| rate(|it| it.acknowledged, time)),
+        ];
+        let backlog: Values<'_> = ("Messages", "backlog", &|time| {
+            series.value(|it| it.backlog, time).map(f64::round)
+        });
+        Self {
+            ranges: ranges
+                .map(|range| cx.choice(&label(range), "range", range.key))
+                .collect(),
+            span: label(chosen),
+            charts: [
+                Chart::new("Messages per second", chosen, &times, &rates),
+                Chart::new("Backlog", chosen, &times, &[backlog]),
+            ],
+        }
+    }
+}
+
+/// The tiles of a series' current rates.
+pub fn rate_tiles(series: &Series) -> [Tile; 2] {
+    [
+        Tile::new(
+            "In",
+            text::rate(series.rate(|it| it.added)),
+            "added per second",
+        ),
+        Tile::new(
+            "Out",
+            text::rate(series.rate(|it| it.acknowledged)),
+            "acknowledged per second",
+        ),
+    ]
+}
+
+impl Range {
+    /// Multiples of the step, so that a line keeps its shape as it moves, and the ends of the series.
+    fn times(self, series: &Series) -> Vec<u64> {
+        let Some((first, last)) = series.extent() else {
+            return Vec::new();
+        };
+        let first = first.max(last.saturating_sub(self.span));
+        let steps = (first / self.step + 1..last.div_ceil(self.step)).map(|step| step * self.step);
+        let mut times = Vec::from_iter([first].into_iter().chain(steps).chain([last]));
+        times.dedup();
+        times
+    }
+}
+
+impl Chart {
+    fn new(title: &'static str, range: Range, times: &[u64], lines: &[Values<'_>]) -> Self {
+        let last = times.last().copied().unwrap_or(0);
+        let x = |time: u64| WIDTH * (1.0 - (last - time) as f64 / range.span as f64);
+        let all = lines
+            .iter()
+            .flat_map(|(.., value)| times.iter().filter_map(|time| value(*time)));
+        let top = axis_top(all.fold(0.0, f64::max));
+        let line = |&(label, class, value): &Values<'_>| {
+            let known = Vec::from_iter(
+                times
+                    .iter()
+                    .filter_map(|time| Some((x(*time), value(*time)?))),
+            );
+            let points = known
+                .iter()
+                .map(|(x, value)| format!("{x:.1},{:.1}", HEIGHT * (1.0 - value / top)));
+            let points = Vec::from_iter(points).join(" ");
+            let left = known.first().map_or(WIDTH, |(x, _)| *x);
+            let area = format!("{left:.1},{HEIGHT} {points} {WIDTH},{HEIGHT}");
+            Line {
+                label,
+                class,
+                points,
+                area,
+            }
+        };
+        let strips = times.iter().zip(times.iter().skip(1)).map(|(&from, &to)| {
+            let values = lines
+                .iter()
+                .map(|(label, _, value)| format!("{label}: {}", text::rate(value(to))));
+            let (ago, values) = (
+                text::duration((last - to) / 1_000),
+                Vec::from_iter(values).join(", "),
+            );
+            (
+                format!("{:.1}", x(from)),
+                format!("{:.1}", x(to) - x(from)),
+                format!("{values} ({ago} ago)"),
+            )
+        });
+        Self {
+            title,
+            axis: [top, top / 2.0].map(text::short),
+            lines: lines.iter().map(line).collect(),
+            strips: strips.collect(),
+        }
+    }
+}
+
+/// The least round number above `value` whose half is round too.
+fn axis_top(value: f64) -> f64 {
+    let power = 10_f64.powf(value.max(1.0).log10().floor());
+    let mut tops = [2.0, 4.0, 6.0, 8.0]
+        .into_iter()
+        .map(|factor| factor * power);
+    tops.find(|top| *top > value).unwrap_or(10.0 * power)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_axis_ends_at_a_round_number_above_the_values() {
+        assert_eq!(
+            [0.0, 2.0, 85.0, 1_234.0].map(axis_top),
+            [2.0, 4.0, 100.0, 2_000.0]
+        );
+    }
+
+    #[test]
+    fn a_line_ends_at_the_right_edge_and_skips_unknown_values() {
+        let value = |time: u64| (time > 0).then_some(time as f64 / 100_000.0);
+        let chart = Chart::new("", DEFAULT, &[0, 150_000, 300_000], &[("In", "in", &value)]);
+        assert_eq!(chart.lines[0].points, "300.0,62.5 600.0,25.0");
+        assert_eq!(chart.strips[0].2, "In: 1.5 (2 min 30 s ago)");
+    }
+}

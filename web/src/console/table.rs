@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A table, with its search form and its links to other pages.
+
+use askama::Template;
+
+use super::context::Context;
+use super::parameters::Parameters;
+use super::text;
+use super::widget::{Button, Link, Tag};
+
+/// The rows of one page.
+pub const PAGE_SIZE: u64 = 50;
+
+/// A table.
+#[derive(Template, Default, Debug)]
+#[template(path = "table.html")]
+pub struct Table {
+    /// Empty for the only table of a page.
+    pub title: String,
+    pub headings: Vec<Heading>,
+    pub rows: Vec<Vec<Cell>>,
+    /// What is shown in place of no rows.
+    pub empty: String,
+    /// The text below the rows.
+    pub summary: String,
+    /// The links beside the summary.
+    pub links: Vec<Link>,
+}
+
+/// The heading of a column.
+#[derive(Default, Debug)]
+pub struct Heading {
+    pub label: &'static str,
+    pub is_numeric: bool,
+    /// Sorts by the column.
+    pub url: Option<String>,
+    /// `ascending` or `descending` if the rows are sorted by it.
+    pub order: Option<&'static str>,
+}
+
+/// A cell.
+#[derive(Default, Debug)]
+pub struct Cell {
+    pub text: String,
+    pub class: &'static str,
+    pub url: Option<String>,
+    pub tags: Vec<Tag>,
+    pub buttons: Vec<Button>,
+    /// The id of a message that a check box selects.
+    pub selects: Option<u64>,
+}
+
+/// The search form and the choices above a table.
+#[derive(Template, Default, Debug)]
+#[template(path = "search.html")]
+pub struct Search {
+    pub action: String,
+    /// The parameters that a search keeps.
+    pub kept: Parameters,
+    pub label: &'static str,
+    pub text: String,
+    /// Whether the script searches while the user types.
+    pub is_instant: bool,
+    /// The fields that can be searched: name, label, and whether it is selected.
+    pub fields: Vec<(&'static str, &'static str, bool)>,
+    pub choices: Vec<Link>,
+}
+
+impl Table {
+    /// Adds the links to the neighbouring pages. `total` is the number of rows on all pages, if it is known.
+    pub fn paginate(&mut self, cx: &Context<'_>, total: Option<u64>, has_next: bool) {
+        let page = cx.parameters.page();
+        let (skipped, shown) = ((page - 1) * PAGE_SIZE, self.rows.len() as u64);
+        if shown > 0 {
+            let of = total.map_or_else(String::new, |all| format!(" of {}", text::count(all)));
+            self.summary = format!(
+                "{}–{}{of}",
+                text::count(skipped + 1),
+                text::count(skipped + shown)
+            );
+        } else if page > 1 {
+            self.empty = "There is nothing on this page any more.".to_owned();
+        }
+        let last = total.map_or(0, |total| total.div_ceil(PAGE_SIZE));
+        let pages = [
+            (page > 2, "First", 1),
+            (page > 1, "Previous", page - 1),
+            (has_next, "Next", page + 1),
+            (last > page + 1, "Last", last),
+        ];
+        let pages = pages.into_iter().filter(|(exists, ..)| *exists);
+        self.links = Vec::from_iter(
+            pages.map(|(_, label, page)| cx.choice(label, "page", &page.to_string())),
+        );
+    }
+}
+
+impl Heading {
+    /// The heading of a column that cannot be sorted.
+    pub fn fixed(label: &'static str, is_numeric: bool) -> Self {
+        Self {
+            label,
+            is_numeric,
+            ..Self::default()
+        }
+    }
+}
+
+impl Cell {
+    /// Text that the console has written, on one line.
+    pub fn plain(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Text that a client has chosen.
+    pub fn name(name: &str) -> Self {
+        Self::plain(text::name(name)).styled("name")
+    }
+
+    /// A formatted number. Zeros are faint, so that the others stand out.
+    pub fn figure(text: String) -> Self {
+        let is_nothing = matches!(&*text, "0" | "0 B" | "–");
+        Self::plain(text).styled(if is_nothing { "number faint" } else { "number" })
+    }
+
+    /// A count.
+    pub fn count(number: u64) -> Self {
+        Self::figure(text::count(number))
+    }
+
+    /// Buttons.
+    pub fn buttons(buttons: impl IntoIterator<Item = Button>) -> Self {
+        Self {
+            buttons: buttons.into_iter().collect(),
+            class: "buttons",
+            ..Self::default()
+        }
+    }
+
+    pub fn styled(self, class: &'static str) -> Self {
+        Self { class, ..self }
+    }
+
+    pub fn linked(self, url: String) -> Self {
+        Self {
+            url: Some(url),
+            ..self
+        }
+    }
+
+    pub fn tagged(self, tags: Vec<Tag>) -> Self {
+        Self { tags, ..self }
+    }
+}

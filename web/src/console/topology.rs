@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The diagram of this broker, its peer, their arbiter and the cluster.
+
+use askama::Template;
+
+use super::text;
+use crate::status::{Pair, Replica, Role, Status};
+
+/// The other nodes of a cluster that are drawn.
+const MEMBERS_MAX: usize = 24;
+
+/// The diagram.
+#[derive(Template, Debug)]
+#[template(path = "topology.html")]
+pub struct Topology {
+    own: Node,
+    /// The link to the peer, and the peer.
+    peer: Option<(Node, Node)>,
+    arbiter: Option<Node>,
+    members: Vec<Node>,
+    members_omitted: usize,
+}
+
+/// A box, or the label of a link.
+#[derive(Debug)]
+struct Node {
+    title: String,
+    state: String,
+    detail: String,
+    /// The style: `good`, `info`, `warning`, `bad` or empty.
+    tone: &'static str,
+}
+
+fn node(title: &str, state: &str, detail: &str, tone: &'static str) -> Node {
+    Node {
+        title: text::name(title),
+        state: text::name(state),
+        detail: text::name(detail),
+        tone,
+    }
+}
+
+impl Topology {
+    pub fn new(status: &Status) -> Self {
+        let pair = status.pair.as_ref();
+        // A node without either broker has left the cluster.
+        let present = status
+            .members
+            .iter()
+            .filter(|it| it.active.is_some() || it.backup.is_some());
+        let members = present.clone().take(MEMBERS_MAX).map(|member| {
+            let backup = member.backup.as_ref().map(|it| format!("backup {it}"));
+            let backup = backup.as_deref().unwrap_or("no backup");
+            match &member.active {
+                Some(address) if member.is_reached => node(address, "active", backup, "good"),
+                Some(address) => node(address, "not reached", backup, "warning"),
+                None => node(&member.node_id, "not active", backup, "warning"),
+            }
+        });
+        Self {
+            own: own(status),
+            peer: pair.map(|pair| (link(pair, status.epoch), peer(pair, status.role))),
+            arbiter: pair.and_then(|pair| pair.arbiter).map(|arbiter| {
+                let (state, tone) = match arbiter.is_reachable {
+                    Some(true) => ("reachable", "good"),
+                    Some(false) => ("unreachable", "bad"),
+                    None => ("asked by the active broker", ""),
+                };
+                node("Arbiter", state, arbiter.kind, tone)
+            }),
+            members: members.collect(),
+            members_omitted: present.count().saturating_sub(MEMBERS_MAX),
+        }
+    }
+}
+
+fn own(status: &Status) -> Node {
+    let pair = status.pair.as_ref();
+    let (state, tone) = match status.role {
+        Role::Active if pair.is_some_and(|pair| pair.is_suspended) => ("suspended", "bad"),
+        Role::Active => ("active", "good"),
+        Role::Passive => ("passive", "info"),
+        role => (role.name(), "warning"),
+    };
+    let Some(pair) = pair else {
+        return node(&status.name, state, "this broker, without a backup", tone);
+    };
+    let title = if pair.is_primary {
+        "Primary (this broker)"
+    } else {
+        "Backup (this broker)"
+    };
+    node(
+        title,
+        state,
+        pair.address.as_deref().unwrap_or(&status.name),
+        tone,
+    )
+}
+
+fn peer(pair: &Pair, own: Role) -> Node {
+    let (state, tone) = match (pair.replica, own) {
+        (Replica::Absent, _) => ("missing", "warning"),
+        (_, Role::Passive) => ("active", "good"),
+        _ => ("passive", "info"),
+    };
+    let title = if pair.is_primary { "Backup" } else { "Primary" };
+    node(
+        title,
+        state,
+        pair.peer_address.as_deref().unwrap_or("address unknown"),
+        tone,
+    )
+}
+
+fn link(pair: &Pair, epoch: u64) -> Node {
+    let (state, tone) = match pair.replica {
+        Replica::Absent => ("no contact", "bad"),
+        Replica::Synchronizing => ("synchronizing", "warning"),
+        Replica::InSync if pair.shares_store => ("ready", "good"),
+        Replica::InSync => ("in sync", "good"),
+    };
+    let title = if pair.shares_store {
+        "shared store"
+    } else {
+        "replication"
+    };
+    let lag = pair.lag.map_or_else(String::new, |lag| {
+        format!(", lag {}", text::counted(lag.records, "record"))
+    });
+    node(title, state, &format!("epoch {epoch}{lag}"), tone)
+}
