@@ -4,8 +4,8 @@
 mod attributes;
 mod control;
 mod groups;
-mod message_counter;
 mod inspection;
+mod message_counter;
 mod messages;
 
 use hind_model::id::QueueId;
