@@ -12,7 +12,11 @@ use crate::routing::retroactive::is_retroactive;
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getAddress", |of| (&of.at.record.name).into()),
     get("getAddressLimitPercent", |of| {
-        let limit = of.at.settings.max_size_bytes.filter(|limit| *limit > 0);
+        let limits = [
+            of.at.settings.max_size_bytes,
+            of.cx.settings.global_max_bytes,
+        ];
+        let limit = limits.into_iter().flatten().find(|limit| *limit > 0);
         let percent = |limit| of.at.size().saturating_mul(100) / limit;
         limit.map_or(0, percent).into()
     }),
