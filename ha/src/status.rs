@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use hind_engine::engine::summary::Summary;
 use hind_engine::management::facts::Backup;
+use hind_engine::storage::Position;
 
 use crate::activation::stage::Stage;
 use crate::node::Node;
@@ -47,6 +48,8 @@ pub struct PairStatus {
     pub replica: Backup,
     /// The records that the connected replica has not synced, and the bytes in flight to its disk.
     pub lag: Option<(u64, u64)>,
+    /// The position that the replica has reached, if acknowledgements wait only for it to advance.
+    pub awaited: Option<Position>,
     /// Client traffic is suspended for lack of a lease.
     pub is_suspended: bool,
     /// An arbiter decides which broker is active.
@@ -117,8 +120,10 @@ impl Node {
             )),
             _ => None,
         };
+        let gate_limit = replication.gate_limit().filter(|_| !pair.is_suspended());
         PairStatus {
             lag,
+            awaited: gate_limit.filter(|limit| *limit < self.storage.stored()),
             ..pair.status()
         }
     }

@@ -16,6 +16,8 @@ pub(crate) struct Snapshot(Mutex<Published>);
 #[derive(Debug, Default)]
 struct Published {
     node: NodeStatus,
+    /// Since when acknowledgements wait for a replica that has not advanced.
+    replica_awaited: Option<Instant>,
     /// `None` until the first scrape: timing a turn takes another reading of the clock.
     turns: Option<Latencies>,
 }
@@ -24,6 +26,10 @@ impl Snapshot {
     /// Ends the turn that `began` then.
     pub fn publish(&self, node: NodeStatus, began: Instant, clock: Clock) {
         let mut published = self.0.lock();
+        let awaited = |node: &NodeStatus| node.pair?.awaited;
+        if awaited(&node) != awaited(&published.node) {
+            published.replica_awaited = awaited(&node).map(|_| began);
+        }
         published.node = node;
         if let Some(turns) = &mut published.turns {
             turns.record(clock.monotonic().since(began));
@@ -32,6 +38,11 @@ impl Snapshot {
 
     pub fn node(&self) -> NodeStatus {
         self.0.lock().node
+    }
+
+    /// Since when acknowledgements wait for a replica that has not advanced.
+    pub fn replica_awaited(&self) -> Option<Instant> {
+        self.0.lock().replica_awaited
     }
 
     /// The durations of the turns since the first call.

@@ -138,8 +138,10 @@ impl Monitor for BrokerMonitor {
         let turn = &context.turn;
         let (node, topology) = (turn.snapshot.node(), turn.topology().unwrap_or_default());
         let turn_busy = turn.running_for();
-        // The disk thread runs the turn that takes its completions before its round ends.
+        // A stuck turn also holds up the disk thread that runs it, and the replica's reports.
         let without_turn = |busy: Duration| busy.saturating_sub(turn_busy.unwrap_or_default());
+        let awaited = turn.snapshot.replica_awaited();
+        let replica_busy = awaited.map(|since| context.clock.monotonic().since(since));
         let own = turn.pair_address.as_ref();
         Status {
             node_id: context.node_id.get().cloned(),
@@ -155,6 +157,7 @@ impl Monitor for BrokerMonitor {
             acceptors: host.acceptors,
             turn_busy,
             journal_busy: disks.busy_for().map(without_turn),
+            replica_busy: replica_busy.map(without_turn),
             ..identity
         }
     }

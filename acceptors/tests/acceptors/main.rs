@@ -9,6 +9,7 @@ mod embedding;
 mod fence;
 mod group_commit;
 mod hand_over;
+mod monitor;
 mod released_api;
 #[path = "../toy/mod.rs"]
 mod toy;

@@ -7,7 +7,7 @@ use super::{Pair, Role};
 use crate::status::PairStatus;
 
 impl Pair {
-    /// The status without the lag, which needs the journal.
+    /// The status without the parts that need the journal.
     pub(crate) fn status(&self) -> PairStatus {
         let own_state = match self.role {
             Role::Replica { counted: true } => Some(Backup::InSync),
@@ -22,6 +22,7 @@ impl Pair {
             shares_store: false,
             replica: own_state.unwrap_or_else(|| self.backup()),
             lag: None,
+            awaited: None,
             is_suspended: self.is_suspended(),
             is_arbitrated: self.is_arbitrated(),
             arbiter_answers: asks.then(|| self.arbiter_answers()),

@@ -42,6 +42,8 @@ pub enum Condition {
     DiskFull,
     /// The active broker has no replica.
     ReplicaMissing,
+    /// Acknowledgements wait for the replica.
+    ReplicaStuck,
     /// The replica cannot take over yet.
     ReplicaSynchronizing,
     /// The passive broker knows of no active one.
@@ -65,7 +67,7 @@ pub enum Severity {
 
 impl Condition {
     /// All conditions.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::TurnStuck,
         Self::JournalStuck,
         Self::Starting,
@@ -75,6 +77,7 @@ impl Condition {
         Self::AcceptorDown,
         Self::DiskFull,
         Self::ReplicaMissing,
+        Self::ReplicaStuck,
         Self::ReplicaSynchronizing,
         Self::PeerMissing,
         Self::ArbiterUnreachable,
@@ -92,6 +95,7 @@ impl Condition {
             Self::AcceptorDown => "acceptor-down",
             Self::DiskFull => "disk-full",
             Self::ReplicaMissing => "replica-missing",
+            Self::ReplicaStuck => "replica-stuck",
             Self::ReplicaSynchronizing => "replica-synchronizing",
             Self::PeerMissing => "peer-missing",
             Self::ArbiterUnreachable => "arbiter-unreachable",
@@ -119,6 +123,7 @@ impl Status {
             self.acceptor_fault(),
             self.disk_fault(),
             pair.and_then(|pair| pair.replica_fault(self.role)),
+            self.stuck_replica(),
             pair.and_then(Pair::arbiter_fault),
         ];
         let mut faults: Vec<Fault> = faults.into_iter().flatten().collect();
@@ -157,6 +162,17 @@ impl Status {
             busy.as_secs_f64()
         );
         Some(Condition::JournalStuck.fault(Severity::Unavailable, text))
+    }
+
+    /// The broker stays ready: no other serves in its place, and a slow link must not make it flap.
+    fn stuck_replica(&self) -> Option<Fault> {
+        let busy = self.replica_busy.filter(|busy| *busy >= STUCK_AFTER)?;
+        let text = format!(
+            "Acknowledgements have waited for the replica for {:.1} s. Check its disk and the connection to it; if it is \
+             stopped, this broker continues alone.",
+            busy.as_secs_f64()
+        );
+        Some(Condition::ReplicaStuck.fault(Severity::Degraded, text))
     }
 
     fn role_fault(&self) -> Option<Fault> {

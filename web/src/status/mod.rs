@@ -52,6 +52,8 @@ pub struct Status {
     pub turn_busy: Option<Duration>,
     /// For how long the journal has been busy with its current write or sync.
     pub journal_busy: Option<Duration>,
+    /// For how long acknowledgements have waited for a replica that syncs nothing.
+    pub replica_busy: Option<Duration>,
 }
 
 /// What a broker does.
