@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Measures how Hind's stalls and memory grow from N to 10 N items, and prints Markdown tables. Each figure has a fresh broker.
+"""Measures how Hind's stalls and memory grow from N to 10 N items, and prints Markdown tables. Each stall and memory figure has a fresh broker.
 
 A stall is the broker's CPU time during one round trip of another client.
 """
@@ -9,6 +9,7 @@ import argparse
 import contextlib
 import re
 import signal
+import statistics
 import sys
 import time
 from collections.abc import Callable
@@ -17,10 +18,12 @@ from measure.bystander import observe
 from measure.report import header, row
 from measure.stalls import STALLS
 from measure.subject import QUEUE, Subject, fresh
+from measure.web import REQUESTS, fetch, longest_turn, turn_buckets
 from measure.wire import TIMEOUT, subscription
 
 MIB, BODY = 1 << 20, 100
 DRAINED, BACKLOG, DRAINED_AIM, DRAINED_SECONDS = "memory-drained", 300_000, 40 * MIB, 60
+WEB_QUEUES, WEB_REPEATS = 50_000, 5
 
 Fill = Callable[[Subject, int], None]
 
@@ -67,6 +70,23 @@ def stall_table(hind: str, only: str, scale: float) -> None:
             with fresh(hind) as subject:
                 figures.append(observe(subject, prepare(subject, count)))
         row(title, f"{counts[0]:,}", *(f"{cpu * 1000:,.0f} ms" for cpu, _ in figures), *(f"{stall * 1000:,.1f} ms" for _, stall in figures))
+
+
+def web_table(hind: str, only: str, scale: float) -> None:
+    """The requests share one broker. The longest turn is a bound from the broker's own histogram, in elapsed time."""
+    chosen = [each for each in REQUESTS if re.search(only, each[0])]
+    if not chosen:
+        return
+    header("Request", "Queues", "Size", f"Median of {WEB_REPEATS}", "Slowest", "Longest turn")
+    count = sizes(WEB_QUEUES, scale)[1]
+    with fresh(hind) as subject:
+        subject.add_queues(count)
+        for _, title, path, prepare in chosen:
+            headers, before = prepare(subject), turn_buckets(subject)
+            seconds, lengths = zip(*(fetch(subject, path, headers) for _ in range(WEB_REPEATS)), strict=True)
+            turn = longest_turn(before, turn_buckets(subject))
+            times = (f"{each * 1000:,.0f} ms" for each in (statistics.median(seconds), max(seconds)))
+            row(title, f"{count:,}", f"{lengths[-1] / 1024:,.0f} KiB", *times, f"≤ {turn * 1000:g} ms")
 
 
 def memory_table(hind: str, only: str, scale: float) -> None:
@@ -134,17 +154,17 @@ def million_table(hind: str, only: str, scale: float) -> None:
 def main() -> None:
     # Ended from outside, the program still stops its brokers and removes their folders.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    names = [*(each[0] for each in STALLS), *(each[0] for each in FOOTPRINTS), DRAINED]
+    names = [*(each[0] for each in STALLS), *(each[0] for each in REQUESTS), *(each[0] for each in FOOTPRINTS), DRAINED]
     millions = [each[0] for each in MILLIONS]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--hind", required=True, metavar="PATH")
     parser.add_argument("--only", default="", metavar="REGEX", help="of " + ", ".join(names + millions))
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies every N")
-    parser.add_argument("--million", action="store_true", help="instead of the two tables: restarts with a million sessions or queues")
+    parser.add_argument("--million", action="store_true", help="instead of the other tables: restarts with a million sessions or queues")
     options = parser.parse_args()
     if not any(re.search(options.only, name) for name in (millions if options.million else names)):
         sys.exit(f"no row matches {options.only}")
-    for table in [million_table] if options.million else [stall_table, memory_table]:
+    for table in [million_table] if options.million else [stall_table, web_table, memory_table]:
         table(options.hind, options.only, options.scale)
 
 
