@@ -73,7 +73,9 @@ def stall_table(hind: str, only: str, scale: float) -> None:
 
 
 def web_table(hind: str, only: str, scale: float) -> None:
-    """The requests share one broker. The longest turn is a bound from the broker's own histogram, in elapsed time."""
+    """The requests share one broker. The longest turn is a bound from the broker's own histogram, in elapsed time, and
+    includes the turns of the scrape that reads it.
+    """
     chosen = [each for each in REQUESTS if re.search(only, each[0])]
     if not chosen:
         return
