@@ -22,7 +22,7 @@ use crate::disk::usage::{FreeSpaceLimit, Fullest};
 use crate::logging::line::Line;
 use crate::peer::cluster::ClusterOptions;
 
-pub use hind_engine::management::host::{HostAnswer, Password, UserRequest};
+pub use hind_engine::management::host::{HostAnswer, Password, UserRequest, WebRequest};
 pub use hind_ha::input::Input;
 
 pub use crate::acceptor::options::{AcceptorOptions, Domain, Machine, Opening, Served};
@@ -80,6 +80,8 @@ pub struct BrokerOptions {
     pub watches: Vec<Arc<dyn Watch>>,
     /// The files that management operations read and change; `None`: those operations fail.
     pub instance: Option<Arc<dyn InstanceFiles>>,
+    /// The web server, for management.
+    pub web_server: Option<Arc<dyn WebControl>>,
     /// How often the disk is measured; `None` for never.
     pub disk_scan_period: Option<Duration>,
     /// Which file system counts if the data directories are on several.
@@ -132,6 +134,7 @@ impl BrokerOptions {
             refresh_period: None,
             watches: Vec::new(),
             instance: None,
+            web_server: None,
             disk_scan_period: None,
             fullest_disk: Fullest::MostUsed,
             free_space_limit: None,
@@ -179,6 +182,21 @@ pub trait InstanceFiles: Send + Sync + fmt::Debug {
 
     /// The checksums and errors of the broker properties that were last read, by file name. It must not block.
     fn properties_status(&self) -> Vec<(String, Json)>;
+}
+
+/// The web server as management sees it. It belongs to the process, and outlives a broker that starts again.
+pub trait WebControl: Send + Sync + fmt::Debug {
+    /// Carries out an operation, on a thread that may block.
+    ///
+    /// # Errors
+    /// A binding cannot be opened; the text is for the caller.
+    fn operate(&self, request: WebRequest) -> Result<(), String>;
+
+    /// Whether it has an open port.
+    fn is_started(&self) -> bool;
+
+    /// Forgets its cached logins.
+    fn clear_login_cache(&self);
 }
 
 /// The effects of a change that a [`Watch`] has found.

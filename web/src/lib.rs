@@ -14,7 +14,7 @@ pub mod login;
 pub mod mbean;
 pub mod metrics;
 pub mod reply;
-pub mod security;
+mod security;
 mod session;
 pub mod site;
 pub mod status;

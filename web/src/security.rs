@@ -20,7 +20,7 @@ const HEADERS: [(&str, &str); 7] = [
 ];
 
 /// Adds the security headers that the response does not have yet.
-pub fn add_headers(response: &mut Response) {
+pub(crate) fn add_headers(response: &mut Response) {
     for (name, value) in HEADERS {
         let entry = response.headers_mut().entry(name);
         entry.or_insert(HeaderValue::from_static(value));

@@ -8,7 +8,8 @@ use std::time::Instant;
 use hind_config::security::bootstrap::web::{App, AppKind};
 use hind_model::management::Caller;
 use hind_model::security::user::Identity;
-use http::{Method, StatusCode};
+use http::header::STRICT_TRANSPORT_SECURITY;
+use http::{HeaderValue, Method, StatusCode};
 
 use crate::access::{Access, Guarded};
 use crate::broker::{Broker, Management};
@@ -32,6 +33,8 @@ pub struct SiteOptions {
     pub memory_max: Option<u64>,
     /// `rootRedirectLocation`.
     pub root_redirect: Option<String>,
+    /// The value of `Strict-Transport-Security`, which also matters on plain HTTP behind a TLS proxy.
+    pub strict_transport: Option<String>,
 }
 
 /// Everything that the web server serves. All bindings share one.
@@ -44,6 +47,7 @@ pub struct Site {
     metrics: Metrics,
     logins: Logins,
     root_redirect: Option<String>,
+    strict_transport: Option<HeaderValue>,
     console: Console,
 }
 
@@ -77,11 +81,12 @@ impl Site {
             metrics: Metrics::default(),
             logins: Logins::new(options.login),
             root_redirect: options.root_redirect,
+            strict_transport: options.strict_transport.and_then(|it| it.try_into().ok()),
             console: Console::default(),
         }
     }
 
-    /// Answers a request. The server passes this response, and its own refusals, to [`security::add_headers`].
+    /// Answers a request. The server passes this response, and its own refusals, to [`Self::add_headers`].
     pub async fn handle(&self, request: &Request, arrival: &Arrival<'_>) -> Response {
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
         match route(arrival.apps, request.uri().path()) {
@@ -92,6 +97,16 @@ impl Site {
             Route::Health(probe) => health::handle(probe, &self.monitor.status()),
             Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),
+        }
+    }
+
+    /// Adds the security headers to a response.
+    pub fn add_headers(&self, response: &mut Response) {
+        security::add_headers(response);
+        if let Some(value) = self.strict_transport.clone() {
+            response
+                .headers_mut()
+                .insert(STRICT_TRANSPORT_SECURITY, value);
         }
     }
 

@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hind_config::security::bootstrap::web::App;
+use hind_web::Request;
 use hind_web::host::Arrival;
 use hind_web::site::Site;
-use hind_web::{Request, security};
 use http::HeaderValue;
 use http::header::CONNECTION;
 use http_body_util::{Either, Full};
@@ -205,7 +205,7 @@ impl Connection {
                 response
             }
         };
-        security::add_headers(&mut response);
+        shared.site.add_headers(&mut response);
         let streamed = Streamed::take(&request, &mut response);
         compression::compress(&request, &mut response).await;
         if let Some(log) = &shared.request_log {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use hind_config::security::bootstrap::web::Binding;
 use tokio::net::TcpListener;
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 use super::WebOptions;
 use super::connection::{self, Endpoint, Shared};
@@ -18,11 +19,12 @@ use crate::logging::catalogue::security;
 /// The pause after the system has refused a connection, usually for lack of descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// An open binding. Dropping it closes its port, and each connection after its current response.
+/// An open binding.
 pub(super) struct Listener {
     /// Scheme, host and the actual port.
     pub url: String,
-    _closes: DropGuard,
+    closed: CancellationToken,
+    accepting: JoinSet<()>,
 }
 
 impl Listener {
@@ -54,17 +56,28 @@ impl Listener {
             tls: keys,
             closed: CancellationToken::new(),
         });
+        let mut accepting = JoinSet::new();
         for (socket, _) in sockets {
-            tokio::spawn(accept(socket, Arc::clone(&endpoint)));
+            accepting.spawn(accept(socket, Arc::clone(&endpoint)));
         }
-        let _closes = endpoint.closed.clone().drop_guard();
-        Ok(Self { url, _closes })
+        let closed = endpoint.closed.clone();
+        Ok(Self {
+            url,
+            closed,
+            accepting,
+        })
+    }
+
+    /// Closes the port. Each connection closes after its current response.
+    pub async fn close(mut self) {
+        self.closed.cancel();
+        self.accepting.shutdown().await;
     }
 }
 
 async fn accept(listener: TcpListener, endpoint: Arc<Endpoint>) {
-    while let Some(accepted) = endpoint.closed.run_until_cancelled(listener.accept()).await {
-        match accepted {
+    loop {
+        match listener.accept().await {
             Ok((socket, remote)) => connection::admit(socket, remote, &endpoint),
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }

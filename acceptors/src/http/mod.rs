@@ -9,6 +9,7 @@ mod body;
 mod broker;
 mod compression;
 mod connection;
+mod control;
 mod listener;
 mod logins;
 mod progress;
@@ -31,10 +32,12 @@ pub use hind_web::login::LoginRules;
 pub use hind_web::mbean::Names;
 pub use hind_web::site::SiteOptions;
 
-use crate::auth::login::LoginOptions;
+use crate::auth::login::{LoginChecker, LoginOptions};
 use crate::broker::BrokerHandle;
+use crate::options::WebControl;
 use attached::Attached;
-use server::{Command, Server};
+use control::{Command, Control};
+use server::Server;
 
 /// How long a broker of a pair may take to open its acceptors before the web server is announced anyway.
 const PASSIVE_AFTER: Duration = Duration::from_secs(1);
@@ -68,7 +71,7 @@ impl WebOptions {
 /// A running web server. Dropping it stops it.
 #[derive(Debug)]
 pub struct WebServer {
-    commands: mpsc::UnboundedSender<Command>,
+    control: Arc<Control>,
     attached: Arc<Attached>,
     thread: Option<JoinHandle<()>>,
 }
@@ -86,17 +89,23 @@ impl WebServer {
             .enable_all()
             .build()?;
         let attached = Arc::new(Attached::default());
-        let broker = Arc::clone(&attached);
         let (commands, received) = mpsc::unbounded_channel();
+        let control = Arc::new(Control {
+            commands,
+            logins: Arc::new(LoginChecker::new(options.login.clone())),
+            // The broker may read this before the thread has opened the bindings.
+            is_started: true.into(),
+        });
+        let (broker, shared) = (Arc::clone(&attached), Arc::clone(&control));
         let thread = thread::Builder::new()
             .name("hind-web".to_owned())
             .spawn(move || {
-                runtime.block_on(Server::new(options, broker).run(received));
+                runtime.block_on(Server::new(options, broker, shared).run(received));
                 runtime.shutdown_background();
             })?;
         let thread = Some(thread);
         Ok(Self {
-            commands,
+            control,
             attached,
             thread,
         })
@@ -104,8 +113,8 @@ impl WebServer {
 
     /// Makes `broker` answer the management requests.
     ///
-    /// The server's addresses are logged once the first broker has opened its acceptors: Testcontainers and others wait for those lines and
-    /// then connect a client. A broker that `may_be_passive` is not waited for long.
+    /// The server's addresses are logged once the first broker has opened its acceptors: Testcontainers and others wait for
+    /// those lines and then connect a client. A broker that `may_be_passive` is not waited for long.
     pub fn attach(&self, broker: &BrokerHandle, may_be_passive: bool) {
         self.attached.set(Some(broker));
         let opened = broker.acceptors_opened();
@@ -115,7 +124,7 @@ impl WebServer {
             Duration::MAX
         };
         let due = async move { tokio::time::timeout(limit, opened).await.unwrap_or(true) };
-        self.send(Command::Announce(Box::pin(due)));
+        self.control.send(Command::Announce(Box::pin(due)));
     }
 
     /// Releases the broker, which has ended.
@@ -123,15 +132,15 @@ impl WebServer {
         self.attached.set(None);
     }
 
-    fn send(&self, command: Command) {
-        // The send fails only if the thread has panicked, which the panic hook has reported.
-        let _ = self.commands.send(command);
+    /// The handle for [`BrokerOptions::web_server`](crate::options::BrokerOptions::web_server).
+    pub fn control(&self) -> Arc<dyn WebControl> {
+        self.control.clone()
     }
 }
 
 impl Drop for WebServer {
     fn drop(&mut self) {
-        self.send(Command::End);
+        self.control.send(Command::End);
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }

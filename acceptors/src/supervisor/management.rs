@@ -23,9 +23,11 @@ impl Supervisor {
     /// Starts an operation. Its answer comes back as [`DeferredEffect::Managed`], after the effects of a reload.
     pub(super) fn manage(&mut self, ticket: Ticket, request: HostRequest) {
         let instance = self.options.instance.clone();
+        let web = self.options.web_server.clone();
         match request {
             HostRequest::ClearLoginCache => {
                 self.login_checkers().iter().for_each(|it| it.clear_cache());
+                web.iter().for_each(|it| it.clear_login_cache());
                 self.answer(ticket, Ok(Json::Null));
             }
             HostRequest::ReloadAcceptor(name) => {
@@ -35,6 +37,10 @@ impl Supervisor {
                     Ok((Json::Null, None))
                 });
             }
+            HostRequest::WebServer(request) => self.in_background(ticket, move || {
+                let web = web.ok_or("AMQ229241: Embedded web server not found")?;
+                web.operate(request).map(|()| (Json::Null, None))
+            }),
             HostRequest::Users(request) => {
                 self.in_background(ticket, move || Ok((files(instance)?.users(request)?, None)));
             }
@@ -61,7 +67,9 @@ impl Supervisor {
     /// Reports the host's state to the node, if it has changed.
     pub(super) fn report_state(&mut self) {
         let (checkers, instance) = (self.login_checkers(), self.options.instance.as_ref());
+        let web = self.options.web_server.as_ref();
         let mut state = HostState {
+            is_web_server_started: web.is_some_and(|it| it.is_started()),
             cached_logins: checkers.iter().map(|it| it.cached_logins()).sum(),
             properties_files: instance
                 .map(|it| it.properties_status())

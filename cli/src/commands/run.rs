@@ -99,6 +99,8 @@ pub fn run(arguments: &Arguments) -> Outcome {
     let mut configuration = Configuration::examine(&instance, overrides, &mut notes)
         .map_err(|errors| refusal(&errors, &notes))?;
     if arguments.check {
+        let web = configuration.web.iter();
+        notes.extend(web.flat_map(|web| web.try_key_stores(&instance)));
         let opened = configuration.try_key_stores();
         opened.map_err(|errors| refusal(&errors, &notes))?;
         warning_lines(&notes).for_each(crate::terminal::warn);
@@ -124,6 +126,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     let web = web
         .map(|web| web::start(&instance, web, &options.login))
         .transpose()?;
+    options.web_server = web.as_ref().map(WebServer::control);
     watch_files(&mut options, &instance, configuration, &notes, json, &live);
     serve(&options, &live, web.as_ref())
 }

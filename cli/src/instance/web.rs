@@ -47,9 +47,21 @@ impl WebConfiguration {
             access: Arc::new(access::load(instance, settings, notes)),
             memory_max: Memory::granted().map(|memory| memory.bytes),
             root_redirect: web.root_redirect.clone(),
+            strict_transport: hawtio(instance, "http.strictTransportSecurity").map(str::to_owned),
         };
         let realms = realms.flatten();
         Self { web, site, realms }
+    }
+
+    /// Opens the key stores as a start does, and returns a warning for each binding that would stay closed.
+    pub fn try_key_stores(&self, instance: &Instance) -> Vec<Remark> {
+        let stores = self.web.bindings.iter().filter_map(|it| it.tls.clone());
+        let errors = stores.filter_map(|tls| hind_tls::Server::open(tls, &instance.etc).err());
+        let texts =
+            errors.map(|error| format!("{error}; the web server does not open this binding"));
+        texts
+            .map(|text| Remark::about(&instance.bootstrap_path(None), &text))
+            .collect()
     }
 
     /// The address of the first console.

@@ -16,6 +16,8 @@ from urllib.parse import urlencode
 import pytest
 
 from broker import ACTIVE, PASSWORD, USER, WEB_PORT, WEB_STARTED, Broker, free_offset, wait_until
+from client import Client
+from management import over_stomp
 
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
 VERSION = "/console/jolokia/version"
@@ -90,6 +92,7 @@ def web(hind):
         broker.append("artemis-users.properties", "\nann = one\nbob = two\n")
         broker.edit("artemis-roles.properties", f"amq = {USER}", f"other = bob\namq = {USER},ann")
         broker.edit("log4j2.properties", "audit_resource.level = OFF", "audit_resource.level = INFO")
+        broker.append("artemis.profile", 'JAVA_ARGS="$JAVA_ARGS -Dhawtio.http.strictTransportSecurity=max-age=60"\n')
         log = '<request-log filename="${artemis.instance}/log/requests.log" extended="true" ignorePaths="/unlogged/*"/>'
         broker.edit("bootstrap.xml", "</web>", f"{log}</web>")
 
@@ -123,7 +126,7 @@ def test_the_root_leads_to_the_login_and_every_response_has_the_security_headers
         reply = web.http(path, login=None)
         assert (reply.status, reply.headers["Location"]) == (status, location)
         assert "default-src 'none'" in reply.headers["Content-Security-Policy"]
-        assert reply.headers["X-Content-Type-Options"] == "nosniff"
+        assert (reply.headers["X-Content-Type-Options"], reply.headers["Strict-Transport-Security"]) == ("nosniff", "max-age=60")
 
 
 @pytest.mark.parametrize("login", [(USER, "wrong"), ("stranger", "x"), ("", ""), ("bob", "two")])
@@ -224,6 +227,38 @@ def test_the_request_log_quotes_what_the_client_has_sent(web):
     web.http("/logged?a=b", headers={"User-Agent": 'say "hi"'})
     wait_until(lambda: '"GET /logged?a=b HTTP/1.1" 404 10 "-" "say \\"hi\\""\n' in web.read_log("requests.log"))
     assert "unlogged" not in web.read_log("requests.log")
+
+
+def test_management_stops_starts_and_restarts_the_server(broker):
+    def call(operation):
+        name = broker.http("/console/jolokia/search/org.apache.activemq.artemis:broker=*").json()["value"][0]
+        return broker.http("/console/jolokia", {"type": "exec", "mbean": name, "operation": operation}).json()["status"]
+
+    with Client(broker.port("stomp")) as client:
+        client.subscribe("answers", ack="auto")
+
+        def ask(operation):
+            return over_stomp(client, "broker", _AMQ_OperationName=operation, parameters=[])
+
+        assert call("restartEmbeddedWebServer()") == 200
+        assert ask("isEmbeddedWebServerStarted") == (True, True)
+        assert call("stopEmbeddedWebServer()") == 200
+        assert ask("isEmbeddedWebServerStarted") == (True, False)
+        with socket.create_server(("127.0.0.1", broker.web_port)):
+            succeeded, error = ask("startEmbeddedWebServer")
+            assert not succeeded and "Address already in use" in error
+        assert ask("startEmbeddedWebServer") == (True, None)
+        assert ask("isEmbeddedWebServerStarted") == (True, True)
+    assert broker.http("/livez").status == 200
+
+
+def test_a_fault_in_the_web_element_is_a_warning(start_broker):
+    bindings = '<binding uri="ftp://localhost:1"/><binding uri="https://localhost:0" keyStorePath="absent.p12"/></web>'
+    broker = start_broker(Edited, prepare=lambda it: it.edit("bootstrap.xml", "</web>", bindings))
+    assert broker.http("/livez").status == 200
+    assert re.search("ERROR.*HIND2201.*absent.p12", broker.log_text())
+    report = broker.command("check", "config", broker.instance)
+    assert "expected http://HOST:PORT" in report and "absent.p12: there is no such file" in report
 
 
 def test_a_busy_port_is_an_error_and_is_taken_when_it_is_free(start_broker):

@@ -36,6 +36,19 @@ pub enum HostRequest {
     ClearLoginCache,
     /// Reload the key store and trust store of the acceptor of this name.
     ReloadAcceptor(Arc<str>),
+    /// Open or close the web server's ports.
+    WebServer(WebRequest),
+}
+
+/// An operation on the web server.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum WebRequest {
+    /// Open the ports that are not open.
+    Start,
+    /// Close all ports.
+    Stop,
+    /// Close them and open them again.
+    Restart,
 }
 
 /// An operation on users, each with the user's name. Roles are separated by commas.
@@ -74,6 +87,8 @@ pub type HostAnswer = Result<Json, String>;
 pub struct HostState {
     /// The number of cached logins.
     pub cached_logins: usize,
+    /// Whether the web server has an open port.
+    pub is_web_server_started: bool,
     /// `configuration.properties` of the attribute `Status`, by file name.
     pub properties_files: Vec<(String, Json)>,
     /// `server.jaas.properties` of the attribute `Status`, by file name.

@@ -5,7 +5,6 @@ use crate::failure::Failure;
 
 const CLUSTER: &str = "bridges, broker connections and scale-down are not supported";
 const REPLICATION: &str = "to fail over, stop the active broker or call forceFailover";
-const WEB: &str = "there is no embedded web server";
 const RETENTION: &str = "journal retention is not supported";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
@@ -15,9 +14,6 @@ const UNSUPPORTED: &[(&str, &str)] = &[
     ("scaleDown", CLUSTER),
     ("startBrokerConnection", CLUSTER),
     ("stopBrokerConnection", CLUSTER),
-    ("startEmbeddedWebServer", WEB),
-    ("stopEmbeddedWebServer", WEB),
-    ("restartEmbeddedWebServer", WEB),
     ("replay", RETENTION),
     (
         "createConnectorService",

@@ -9,7 +9,7 @@ subject! {
     JOLOKIA_AVAILABLE = AMQ241002, Info,
         meaning: "Jolokia answers at these addresses.";
     STARTING = AMQ241003, Info,
-        meaning: "The web server is starting.";
+        meaning: "A management operation is starting the web server.";
     CONSOLE_AVAILABLE = AMQ241004, Info,
         meaning: "The console answers at these addresses.";
     STOPPING = AMQ241005, Info,

@@ -86,8 +86,14 @@ impl Report {
         let mut report = Self::default();
         let result = if path.is_dir() {
             let instance = Instance::at(path)?;
-            Configuration::examine(&instance, Overrides::default(), &mut report.notes)
-                .and_then(|it| it.try_key_stores().map(|()| it.loaded))
+            Configuration::examine(&instance, Overrides::default(), &mut report.notes).and_then(
+                |it| {
+                    report
+                        .notes
+                        .extend(it.web.iter().flat_map(|web| web.try_key_stores(&instance)));
+                    it.try_key_stores().map(|()| it.loaded)
+                },
+            )
         } else {
             configuration::broker_of(None, path, &mut Files::default(), &mut report.notes)
         };

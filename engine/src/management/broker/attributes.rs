@@ -64,7 +64,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.cx.authorizations.succeeded.into()
     }),
     get("isBackup", |_| false.into()),
-    // Hind has no bridges, mirrors, web server or Java extensions.
+    // Hind has no bridges, mirrors or Java extensions.
     get("getBridgeNames", |_| Json::List(Vec::new())),
     get("getConnectorServices", |_| Json::List(Vec::new())),
     get("getIncomingInterceptorClassNames", |_| {
@@ -73,7 +73,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getOutgoingInterceptorClassNames", |_| {
         Json::List(Vec::new())
     }),
-    get("isEmbeddedWebServerStarted", |_| false.into()),
+    get("isEmbeddedWebServerStarted", |of| {
+        of.management.host.state.is_web_server_started.into()
+    }),
     get("getPendingMirrorAcks", |_| 0.into()),
     get("getConnectionCount", |of| of.cx.client_count().into()),
     get("getConnectors", |of| Json::List(connectors::all(of.cx))),

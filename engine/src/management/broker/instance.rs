@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The broker's operations on the files of its instance and on logins. The host carries them out.
+//! The broker's operations on the files of its instance, on logins and on the web server. The host carries them out.
 
 use std::sync::Arc;
 
 use super::operation;
 use crate::failure::Failure;
-use crate::management::host::{HostRequest, Password, UserRequest};
-use crate::management::operation::Type::{Flag, Text};
+use crate::management::host::{HostRequest, Password, UserRequest, WebRequest};
+use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 
 /// The maximum length of a user's name, password or list of roles.
@@ -44,6 +44,19 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("clearAuthenticationCache", &[], |call, (), _| {
         call.ask_host(HostRequest::ClearLoginCache)
+    }),
+    operation("startEmbeddedWebServer", &[], |call, (), _| {
+        call.ask_host(HostRequest::WebServer(WebRequest::Start))
+    }),
+    operation("stopEmbeddedWebServer", &[], |call, (), _| {
+        call.ask_host(HostRequest::WebServer(WebRequest::Stop))
+    }),
+    operation("restartEmbeddedWebServer", &[], |call, (), _| {
+        call.ask_host(HostRequest::WebServer(WebRequest::Restart))
+    }),
+    // The parameter is a timeout. A restart waits for no request, so it needs none.
+    operation("restartEmbeddedWebServer", &[Number], |call, (), _| {
+        call.ask_host(HostRequest::WebServer(WebRequest::Restart))
     }),
 ];
 

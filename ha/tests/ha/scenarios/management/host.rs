@@ -112,6 +112,7 @@ fn the_status_has_what_the_host_has_reported() {
     let mut broker = Broker::managed(Settings::default());
     broker.input(Input::HostState(Box::new(HostState {
         cached_logins: 3,
+        is_web_server_started: false,
         properties_files: vec![("a.properties".to_owned(), 1.into())],
         user_files: vec![("users.properties".to_owned(), 2.into())],
     })));
