@@ -5,6 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
+use crate::commands::{manage, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -46,7 +47,7 @@ pub enum Command {
     /// Lock coordinators of a running broker: list, start, stop.
     #[command(subcommand)]
     Lock(lock::Command),
-    /// Queues of a running broker: create, update, delete, purge, stat.
+    /// Queues of a running broker: create, update, delete, purge, pause, resume, stat.
     #[command(subcommand)]
     Queue(queue::Command),
     /// Addresses of a running broker: create, update, delete, show.
@@ -55,6 +56,10 @@ pub enum Command {
     /// Check a configuration, a running broker, a queue.
     #[command(subcommand)]
     Check(check::Command),
+    /// Explain why a queue is not consumed or its producers are blocked. Exit status 0 if nothing is found, 1 otherwise.
+    Why(Box<why::Arguments>),
+    /// Call a management operation of a running broker.
+    Manage(Box<manage::Arguments>),
     /// Send message(s) to a broker.
     Producer(Box<producer::Arguments>),
     /// Consume messages from a queue.

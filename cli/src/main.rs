@@ -49,6 +49,8 @@ fn perform(command: Command) -> Outcome {
         Command::Witness(arguments) => commands::witness::witness(&arguments),
         Command::User(command) => commands::user::user(&command),
         Command::Check(command) => commands::check::check(&command),
+        Command::Why(arguments) => commands::why::why(&arguments),
+        Command::Manage(arguments) => commands::manage::manage(&arguments),
         Command::Producer(arguments) => commands::producer::producer(&arguments),
         Command::Consumer(arguments) => commands::consumer::consumer(&arguments),
         Command::Browser(arguments) => commands::browser::browser(&arguments),

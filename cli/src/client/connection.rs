@@ -136,6 +136,10 @@ impl Connection {
         loop {
             match Self::at(url, login, flags, &place) {
                 Ok(open) => return Ok(open),
+                Err(NoSession::Failed(Error::Lost(why))) if hops > 0 => {
+                    let why = format!("{} and redirected to {place}: {why}", Error::NOT_ACTIVE);
+                    return Err(Error::Lost(why));
+                }
                 Err(NoSession::Failed(error)) => return Err(error),
                 Err(NoSession::Starting) if Instant::now() < deadline => {
                     std::thread::sleep(STARTING_RETRY_INTERVAL);
@@ -256,6 +260,11 @@ impl Connection {
         &self.outgoing
     }
 
+    /// The broker that it is connected to, after redirects.
+    pub const fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
     /// Where it was asked to go, and how.
     pub const fn url(&self) -> &BrokerUrl {
         &self.url
@@ -265,7 +274,7 @@ impl Connection {
 fn redirect(disconnect: &DisconnectV3) -> NoSession {
     let target = disconnect.target_connector.as_ref().and_then(endpoint);
     target.map_or_else(
-        || Error::Lost("the broker is not active and named no other broker".to_owned()).into(),
+        || Error::Lost(format!("{} and named no other broker", Error::NOT_ACTIVE)).into(),
         NoSession::Redirect,
     )
 }

@@ -29,6 +29,9 @@ pub enum Error {
 }
 
 impl Error {
+    /// The start of the reason why no session was opened at a passive broker whose peer is unknown or unreachable.
+    pub const NOT_ACTIVE: &str = "the broker is not active";
+
     /// The answer of the broker that refuses.
     pub fn refused(exception: Exception) -> Self {
         Self::Refused {

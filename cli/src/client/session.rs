@@ -402,6 +402,11 @@ impl Session {
         self.connection.url()
     }
 
+    /// The broker that it is connected to, after redirects.
+    pub const fn endpoint(&self) -> &super::url::Endpoint {
+        self.connection.endpoint()
+    }
+
     /// Whether a lost connection is replaced. A transaction does not survive it.
     pub fn is_resumable(&self) -> bool {
         self.url().reconnect_attempts != 0 && self.mode == Mode::AutoCommit

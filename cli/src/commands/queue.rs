@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `queue create|update|delete|purge|stat`.
+//! `queue create|update|delete|purge|pause|resume|stat`.
 
 mod stat;
 
@@ -16,7 +16,11 @@ pub enum Command {
     /// Delete a queue.
     Delete(Box<DeleteArguments>),
     /// Delete all messages of a queue.
-    Purge(Box<PurgeArguments>),
+    Purge(Box<NameArguments>),
+    /// Stop delivery from a queue. It still accepts messages.
+    Pause(Box<PauseArguments>),
+    /// Resume delivery from a paused queue.
+    Resume(Box<NameArguments>),
     /// Show the message and consumer counts of queues.
     Stat(Box<stat::Arguments>),
 }
@@ -76,12 +80,21 @@ pub struct DeleteArguments {
 }
 
 #[derive(Debug, Clone, clap::Args)]
-pub struct PurgeArguments {
+pub struct NameArguments {
     /// The queue's name. Default: input.
     #[arg(long)]
     name: Option<String>,
     #[command(flatten)]
     managed: managed::Arguments,
+}
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct PauseArguments {
+    /// The queue stays paused after a restart.
+    #[arg(long)]
+    persist: bool,
+    #[command(flatten)]
+    queue: NameArguments,
 }
 
 pub fn queue(command: &Command) -> Outcome {
@@ -90,6 +103,10 @@ pub fn queue(command: &Command) -> Outcome {
         Command::Update(arguments) => update(arguments),
         Command::Delete(arguments) => delete(arguments),
         Command::Purge(arguments) => purge(arguments),
+        Command::Pause(arguments) => {
+            control(&arguments.queue, "pause", &[json!(arguments.persist)])
+        }
+        Command::Resume(arguments) => control(arguments, "resume", &[]),
         Command::Stat(arguments) => stat::stat(arguments),
     }
 }
@@ -186,13 +203,28 @@ fn delete(arguments: &DeleteArguments) -> Outcome {
     )
 }
 
-fn purge(arguments: &PurgeArguments) -> Outcome {
+fn purge(arguments: &NameArguments) -> Outcome {
     let name = name(&arguments.managed, arguments.name.as_ref())?;
     let resource = format!("queue.{name}");
     arguments.managed.perform(
         &format!("purge queue {name}"),
         |management| management.call::<serde_json::Value>(&resource, "removeAllMessages", &[]),
         |_| format!("Queue {name} purged successfully."),
+    )
+}
+
+/// `pause` or `resume`.
+fn control(
+    arguments: &NameArguments,
+    operation: &str,
+    parameters: &[serde_json::Value],
+) -> Outcome {
+    let name = name(&arguments.managed, arguments.name.as_ref())?;
+    let resource = format!("queue.{name}");
+    arguments.managed.perform(
+        &format!("{operation} queue {name}"),
+        |management| management.call::<()>(&resource, operation, parameters),
+        |()| format!("Queue {name} {operation}d successfully."),
     )
 }
 

@@ -15,3 +15,4 @@ mod reconnecting;
 mod recorded_broker;
 mod run;
 mod users;
+mod why;

@@ -38,6 +38,8 @@ pub struct Address {
     pub routed: u64,
     /// Messages that reached none.
     pub unrouted: u64,
+    /// When the last of those was sent, in ms since 1970, and its routing type.
+    pub(crate) last_unrouted: Option<(u64, Option<RoutingType>)>,
     /// Messages dropped because the address or the disk was full.
     pub dropped: u64,
     /// Messages of its queues that expired and were dropped, for want of an expiry address.
@@ -203,6 +205,7 @@ impl Addresses {
             settings,
             routed: 0,
             unrouted: 0,
+            last_unrouted: None,
             dropped: 0,
             dropped_expired: 0,
             dropped_dead: 0,

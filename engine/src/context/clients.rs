@@ -92,6 +92,7 @@ impl Context {
         let result = session.check(&self.settings, permission, name);
         if result.is_err() {
             let user = session.identity.user.clone();
+            self.denials.add(&session.identity, permission, name);
             self.note_denied(user, permission, name);
             self.authorizations.failed += 1;
         } else {

@@ -5,6 +5,7 @@ mod audit;
 pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
+mod denials;
 mod memory;
 pub(crate) mod plugin_log;
 mod schedule;
@@ -33,6 +34,7 @@ use crate::storage::record::Record;
 use crate::turn::Turn;
 use callers::Callers;
 use clients::Checks;
+use denials::Denials;
 use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
@@ -70,6 +72,8 @@ pub(crate) struct Context {
     pub authentications: Checks,
     /// Permission checks.
     pub authorizations: Checks,
+    /// The latest permissions that sessions were denied.
+    pub denials: Denials,
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
     pub transacted: BTreeMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// Settlements and rollbacks that continue in later turns.
@@ -108,6 +112,7 @@ impl Context {
             to_depage: BTreeSet::new(),
             expired: VecDeque::new(),
             denied: Vec::new(),
+            denials: Denials::default(),
             authentications: Checks::default(),
             authorizations: Checks::default(),
             transacted: BTreeMap::new(),

@@ -336,6 +336,7 @@ impl Engine {
         if self.failed {
             return;
         }
+        self.router.cx.denials.set_time(turn.now.wall);
         for (place, job) in JOBS.iter().enumerate() {
             if matches!(job.trigger, Trigger::EndOfTurn(has_work) if has_work(self)) {
                 self.run_job(place, turn);

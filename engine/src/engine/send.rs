@@ -63,10 +63,14 @@ impl Engine {
             self.router.cx.log_refused(from, session, refusal, turn);
         }
         // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
-        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &result)
+        if let Err(Refusal::AddressMissing(name)) = &result
             && let Some(address) = self.router.cx.state.addresses.id(name)
         {
-            self.router.note_unrouted(address, routing, false, turn);
+            if ticket.is_none() {
+                self.router.note_unrouted(address, routing, false, turn);
+            } else if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
+                address.last_unrouted = Some((turn.now.wall, routing));
+            }
         }
         // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
         self.router.cx.answer(from, ticket, result, turn);

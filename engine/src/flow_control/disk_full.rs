@@ -42,6 +42,11 @@ impl FlowControl {
         self.disk_full.is_some()
     }
 
+    /// The limit that the disk has reached, if any.
+    pub(crate) fn reached_disk_limit(&self) -> Option<DiskLimit> {
+        self.disk_full.as_ref().map(|full| full.limit)
+    }
+
     /// Blocks or unblocks producers, by the configured limit and the reserve.
     pub(super) fn apply_disk_limits(
         &mut self,

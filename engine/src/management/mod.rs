@@ -13,6 +13,7 @@ mod broker;
 mod bulk_operation;
 pub(crate) mod details;
 mod divert;
+mod explain;
 pub mod facts;
 pub mod host;
 mod html;

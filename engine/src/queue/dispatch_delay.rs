@@ -22,6 +22,11 @@ impl Queue {
         times.chain(self.dispatch_delay.until).min()
     }
 
+    /// When the queue stops waiting for more consumers, ms since 1970.
+    pub(crate) fn dispatch_delay_end(&self) -> Option<u64> {
+        self.dispatch_delay.until
+    }
+
     /// Starts the `delay-before-dispatch` timer if the consumer that was just added is the first.
     pub(crate) fn start_dispatch_delay(&mut self, wall: u64) {
         if let Some(delay) = self.options.delay_before_dispatch

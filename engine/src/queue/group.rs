@@ -113,6 +113,16 @@ impl Queue {
         self.groups.as_deref()
     }
 
+    /// The group of a message and the consumer that it is assigned to, if there is one.
+    pub(crate) fn group_owner<'m>(
+        &self,
+        message: &'m Message,
+    ) -> Option<(Cow<'m, str>, ConsumerKey)> {
+        let (groups, group) = (self.groups.as_ref()?, group_of(message)?);
+        let owner = groups.owner(&group, self.options.group_buckets)?;
+        Some((group, owner))
+    }
+
     /// Starts tracking groups at the first message with a group id. From then on every consumer scans the queue.
     pub(super) fn note_group(&mut self, message: &Message) {
         let matter = self.groups.is_none()

@@ -35,6 +35,18 @@ impl Queue {
         self.entry(self.ready.oldest()?)
     }
 
+    /// The ready messages, in the order of their delivery.
+    pub(crate) fn ready_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.ready.iter().filter_map(|id| self.entries.get(id))
+    }
+
+    /// The scheduled messages, earliest first.
+    pub(crate) fn scheduled_entries(&self) -> impl Iterator<Item = &Entry> {
+        self.scheduled
+            .iter()
+            .filter_map(|(_, id)| self.entries.get(*id))
+    }
+
     /// The next ready or scheduled messages, at most `limit` and none newer than `last`, and the position after them;
     /// `None` at the end.
     pub(crate) fn list_next(

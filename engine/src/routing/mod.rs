@@ -403,6 +403,7 @@ impl Router {
             return;
         };
         address.unrouted += 1;
+        address.last_unrouted = Some((turn.now.wall, routing));
         let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
         let is_expected = is_published || is_topic || address.record.temporary;
         if address.unrouted == 1 && !is_expected {

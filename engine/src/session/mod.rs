@@ -18,7 +18,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{
     AddressId, ClientSessionId, ConsumerId, DownloadId, QueueId, SessionId, TransactionId, UploadId,
 };
-use hind_model::security::permissions::Permission;
+use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 
 use crate::settings::Settings;
@@ -153,13 +153,7 @@ impl Session {
             return Ok(());
         }
         let (address, queue) = split_fqqn(name);
-        let of_queue = queue.and_then(|_| settings.security.exact(name));
-        let permissions = of_queue.or_else(|| {
-            settings
-                .security
-                .most_specific(&settings.lookup_name(address))
-        });
-        if permissions
+        if permissions_on(settings, name)
             .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))
         {
             self.granted = Some((permission, name.clone()));
@@ -196,4 +190,15 @@ impl Session {
             queue: None,
         })
     }
+}
+
+/// The security setting of this exact FQQN, or else the most specific match of the address.
+pub(crate) fn permissions_on<'a>(settings: &'a Settings, name: &str) -> Option<&'a Permissions> {
+    let (address, queue) = split_fqqn(name);
+    let of_queue = queue.and_then(|_| settings.security.exact(name));
+    of_queue.or_else(|| {
+        settings
+            .security
+            .most_specific(&settings.lookup_name(address))
+    })
 }

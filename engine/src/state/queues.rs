@@ -57,6 +57,22 @@ impl Queues {
         ids.filter_map(|(_, id)| self.get(*id))
     }
 
+    /// The names that sort nearest to `name`: at most `count` on each side.
+    pub(crate) fn names_around<'a>(
+        &'a self,
+        name: &str,
+        count: usize,
+    ) -> impl Iterator<Item = &'a Arc<str>> + use<'a> {
+        let before = self
+            .by_name
+            .range::<str, _>((Unbounded, Bound::Excluded(name)));
+        let after = self
+            .by_name
+            .range::<str, _>((Bound::Included(name), Unbounded));
+        let around = after.take(count).chain(before.rev().take(count));
+        around.map(|(name, _)| name)
+    }
+
     /// All queues, oldest first. Faster than [`Queues::iter`].
     pub(crate) fn by_id(&self) -> impl Iterator<Item = &Queue> {
         self.by_id.values().map(|queue| &**queue)

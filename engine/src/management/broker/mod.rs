@@ -19,6 +19,7 @@ mod transactions;
 use super::operation::{Arguments, Call, Operation, Outcome, Type};
 
 pub(super) use attributes::ATTRIBUTES;
+pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.
 pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
@@ -34,6 +35,7 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     locks::OPERATIONS,
     instance::OPERATIONS,
     message_counters::OPERATIONS,
+    super::explain::OPERATIONS,
 ];
 
 const fn operation(

@@ -60,7 +60,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 ];
 
 /// The XID as Artemis's operators name it: branch qualifier, global id and format in URL-safe base 64.
-fn name(xid: &Xid) -> String {
+pub(in crate::management) fn name(xid: &Xid) -> String {
     // Artemis takes the remainder by 255, not by 256.
     let format = (0..4).map(|place| ((xid.format >> (8 * place)) % 0xff).to_le_bytes()[0]);
     let parts = xid.branch.iter().chain(&xid.global).copied();

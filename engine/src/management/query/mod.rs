@@ -17,7 +17,7 @@ use super::audit::audit_call;
 use super::operation::{Call, Lookup, Outcome};
 use super::request::{Ask, Request};
 use super::resource::Resource;
-use super::{Executed, Management, unsupported};
+use super::{Executed, Management, explain, unsupported};
 use crate::context::Context;
 use crate::context::callers::Concluded;
 use crate::storage::Position;
@@ -198,6 +198,9 @@ impl Call<'_, '_> {
     ) -> Option<Result<Json, Fault>> {
         let standby = match availability {
             Availability::Active => return None,
+            _ if on == Resource::Broker && operation == explain::NAME => {
+                return Some(Ok(self.explain_inactive(parameters, availability)));
+            }
             Availability::Suspended if is_harmless(operation) => return None,
             Availability::Suspended => return Some(Err(availability.refusal())),
             Availability::Passive(standby) => standby,

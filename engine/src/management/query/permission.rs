@@ -10,6 +10,7 @@ use hind_model::settings::MessageRbac;
 
 use super::Availability;
 use crate::context::Context;
+use crate::management::explain;
 use crate::session::Session;
 
 /// The units of work of one check, which builds an address and matches it against the security settings.
@@ -27,7 +28,7 @@ pub(super) struct Permissions {
 /// Whether the `view` permission is enough for a method.
 pub(in crate::management) fn is_view(rbac: &MessageRbac, method: &str) -> bool {
     // No pattern that was written for Artemis names `explainQueue`.
-    method == "explainQueue" || rbac.view.iter().any(|begin| method.starts_with(&**begin))
+    method == explain::NAME || rbac.view.iter().any(|begin| method.starts_with(&**begin))
 }
 
 impl Permissions {

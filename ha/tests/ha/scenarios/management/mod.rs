@@ -3,6 +3,7 @@
 
 mod cli;
 mod clients;
+mod explain;
 mod failures;
 mod host;
 mod message_counters;

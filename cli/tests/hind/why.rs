@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `why`, and the commands that it recommends, against a running broker.
+
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::program::{Done, Place};
+use crate::run::{Running, place};
+
+struct Served {
+    place: Place,
+    broker: Running,
+}
+
+impl Served {
+    fn start(change: impl FnOnce(String) -> String) -> Self {
+        let place = place(&["--allow-anonymous"]);
+        place.write("i/etc/broker.xml", &change(place.read("i/etc/broker.xml")));
+        let broker = Running::start(&place, &[]);
+        Self { place, broker }
+    }
+
+    fn url(&self) -> String {
+        format!("tcp://127.0.0.1:{}", self.broker.port)
+    }
+
+    fn hind(&self, words: &[&str]) -> Done {
+        self.place.hind(&[words, &["--url", &self.url()]].concat())
+    }
+
+    fn create(&self, queue: &str) {
+        let options = ["--anycast", "--auto-create-address", "--silent"];
+        let done = self.hind(&[&["queue", "create", "--name", queue], &options[..]].concat());
+        assert_eq!(done.status, 0, "{done:?}");
+    }
+
+    /// The cause and remedy of each finding.
+    fn findings(&self, queue: &str) -> Vec<(String, String)> {
+        let done = self.hind(&["why", queue, "--json"]);
+        let report: Value = serde_json::from_str(&done.out).expect(&done.err);
+        let findings = report["findings"].as_array().expect("findings");
+        assert_eq!(done.status, i32::from(!findings.is_empty()), "{done:?}");
+        let text = |it: &Value| it.as_str().expect("a text").to_owned();
+        let both = |it: &Value| (text(&it["cause"]), text(&it["remedy"]));
+        findings.iter().map(both).collect()
+    }
+
+    /// Runs a remedy as an operator would: pasted into a shell.
+    fn paste(&self, remedy: &str) {
+        let line = format!(r#"hind() {{ "$0" "$@"; }}; {remedy} --url {}"#, self.url());
+        let mut shell = std::process::Command::new("bash");
+        let done = shell
+            .args(["-c", &line, env!("CARGO_BIN_EXE_hind")])
+            .output();
+        let done = done.expect("bash runs");
+        assert!(done.status.success(), "{remedy}: {done:?}");
+    }
+}
+
+#[test]
+fn a_pasted_remedy_removes_its_cause_whatever_the_queue_is_called() {
+    let served = Served::start(|xml| xml);
+    for name in ["orders", "it's $(false) \"q\"", "it's\u{202e}reversed"] {
+        served.create(name);
+        assert_eq!(served.findings(name), []);
+        served.hind(&["queue", "pause", "--name", name]);
+        served.hind(&["manage", &format!("queue.{name}"), "disable"]);
+        let shown = served.hind(&["why", name]).out;
+        assert!(
+            shown.contains("\npaused: ") && !shown.contains('\u{202e}'),
+            "{shown}"
+        );
+        let findings = served.findings(name);
+        let causes = findings.iter().map(|(cause, _)| cause.as_str());
+        assert!(causes.eq(["paused", "disabled"]), "{findings:?}");
+        findings.iter().for_each(|(_, remedy)| served.paste(remedy));
+        assert_eq!(served.findings(name), []);
+    }
+    let shown = served.hind(&["why", "red\u{1b}[31m\nline"]).out;
+    assert!(shown.contains(r"no queue red\u001b[31m\nline."), "{shown}");
+    let missing = ("missing".to_owned(), "hind why orders".to_owned());
+    assert_eq!(served.findings("ordres"), [missing]);
+    served.paste(&served.findings("invoices")[0].1);
+    assert_eq!(served.findings("invoices"), []);
+    let count = served.hind(&[
+        "manage",
+        "queue.orders",
+        "countMessages",
+        r#"[""]"#,
+        "--json",
+    ]);
+    assert_eq!(count.out, "{\"result\":0}\n");
+    let refused = served.hind(&["manage", "broker", "listQueues", "{"]);
+    assert!(
+        refused.status == 1 && refused.err.contains("JSON array"),
+        "{refused:?}"
+    );
+}
+
+#[test]
+fn the_command_works_while_a_full_disk_blocks_producers() {
+    let limit = "<min-disk-free>1000000GB</min-disk-free><journal-min-files>";
+    let served = Served::start(|xml| xml.replace("<journal-min-files>", limit));
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while served.findings("DLQ").is_empty() {
+        assert!(Instant::now() < deadline, "the disk is never measured");
+    }
+    assert_eq!(served.findings("DLQ")[0].0, "disk-full");
+}

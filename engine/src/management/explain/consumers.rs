@@ -1,0 +1,318 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Why the ready messages of a queue reach no consumer.
+
+use hind_model::id::ConnectionId;
+
+use super::finding::{Report, counted, duration, excerpt, manage, named, update};
+use super::{EXAMINED_MAX, STUCK_AFTER, Subject};
+use crate::consumer_key::ConsumerKey;
+use crate::queue::Entry;
+use crate::queue::consumer::Consumer;
+
+/// The ready messages that are examined, from the head of the queue.
+const HEAD: usize = 100;
+
+/// What keeps one message from being delivered.
+enum Obstacle<'a> {
+    /// No consumer accepts it.
+    Selector,
+    /// Every consumer that may have it is stuck; this is one of them.
+    Stuck(ConsumerKey, &'a Consumer),
+    /// The exclusive consumer is stuck or does not accept it, and there are others.
+    Exclusive(ConsumerKey, &'a Consumer),
+    /// The consumer of this group is stuck, and there are others.
+    Group(String, ConsumerKey, &'a Consumer),
+}
+
+pub(super) fn check(of: Subject<'_>, report: &mut Report) {
+    paused(of, report);
+    if of.queue.consumers.is_empty() {
+        no_consumer(of, report);
+    }
+    dispatch_delay(of, report);
+    if !of.queue.consumers.is_empty() && !of.queue.is_suspended() {
+        ready_messages(of, report);
+    }
+}
+
+fn paused(of: Subject<'_>, report: &mut Report) {
+    let queue = of.queue;
+    if queue.record.paused || queue.pauses.queue {
+        let text = "The queue is paused: it accepts messages and delivers none.";
+        report.add("paused", text, named("queue resume", queue.name()));
+    }
+    if of.address.is_paused() {
+        let text = format!(
+            "Its address {} is paused: no queue there delivers.",
+            queue.address
+        );
+        let resource = format!("address.{}", queue.address);
+        report.add("paused", text, manage(&resource, "resume", &[]));
+    }
+}
+
+fn no_consumer(of: Subject<'_>, report: &mut Report) {
+    let queue = of.queue;
+    if queue.options.max_consumers == Some(0) {
+        let remedy = named("queue update", queue.name()) + " --max-consumers -1";
+        report.add(
+            "max-consumers",
+            "The queue refuses all consumers: max-consumers is 0.",
+            remedy,
+        );
+    }
+    if of.messages == 0 {
+        return;
+    }
+    let messages = counted(of.messages, "message");
+    let last = match queue.unused_since {
+        Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
+        None => String::new(),
+    };
+    let text = format!("The queue holds {messages} and has no consumer.{last}");
+    let remedy = format!(
+        "Start the application that consumes from it. If there is none any more, delete the messages with `{}`.",
+        named("queue purge", queue.name())
+    );
+    report.add("no-consumer", text, remedy);
+    let mut others = of.siblings().filter(|it| it.routing() != queue.routing());
+    if let Some(other) = others.find(|it| !it.consumers.is_empty()) {
+        let text = format!(
+            "The queue is {}, and consumers of its address use the {} queue {}.",
+            queue.routing(),
+            other.routing(),
+            other.name()
+        );
+        let remedy = format!(
+            "Let the consumers name this queue as {}::{}, or use the same routing type as the producers.",
+            queue.address,
+            queue.name()
+        );
+        report.add("wrong-routing-type", text, remedy);
+    }
+}
+
+fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
+    let queue = of.queue;
+    if !queue.pauses.dispatch_delay || of.messages == 0 {
+        return;
+    }
+    let (present, needed) = (
+        queue.consumers.len(),
+        queue.options.consumers_before_dispatch,
+    );
+    if present < needed as usize && needed > 1 {
+        let until = match queue.dispatch_delay_end() {
+            Some(at) => format!(", or in {}", duration(at.saturating_sub(of.wall))),
+            None => String::new(),
+        };
+        let text = format!(
+            "The queue has {}. It starts to deliver when it has {needed} (consumers-before-dispatch){until}.",
+            counted(present, "consumer")
+        );
+        let remedy = update(queue.name(), "consumers-before-dispatch", 0.into());
+        report.add("consumers-before-dispatch", text, remedy);
+    } else if let Some((key, consumer)) = of.consumers().find(|(_, it)| !it.unsettled.is_empty()) {
+        let text = format!(
+            "Delivery waits until all messages are acknowledged (group-rebalance-pause-dispatch). The consumer on {} holds {}.",
+            of.connection(key.0),
+            counted(consumer.unsettled.len(), "message")
+        );
+        report.add("group-rebalance", text, close(key.0));
+    }
+}
+
+/// Reports each kind of obstacle once, for the first message that meets it.
+fn ready_messages(of: Subject<'_>, report: &mut Report) {
+    let mut budget = EXAMINED_MAX;
+    let mut seen = Vec::new();
+    for entry in of.queue.ready_entries().take(HEAD) {
+        if let Some(obstacle) = of.obstacle(entry, &mut budget)
+            && !seen.contains(&std::mem::discriminant(&obstacle))
+        {
+            seen.push(std::mem::discriminant(&obstacle));
+            describe(of, entry, obstacle, report);
+        }
+        if budget == 0 {
+            break;
+        }
+    }
+    let mut holders = of.consumers().filter(|(_, it)| !it.unsettled.is_empty());
+    if seen.is_empty()
+        && let Some((key, consumer)) = holders.find(|(_, it)| of.is_idle(it))
+    {
+        let text = format!(
+            "The consumer on {} has received {} and has acknowledged nothing for {}. Closing its connection returns them \
+             to the queue.",
+            of.connection(key.0),
+            counted(consumer.unsettled.len(), "message"),
+            duration(of.age(last_progress(consumer)))
+        );
+        report.add("unacknowledged", text, close(key.0));
+    }
+}
+
+fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut Report) {
+    match obstacle {
+        Obstacle::Selector => selector_mismatch(of, entry, report),
+        Obstacle::Stuck(key, consumer) => {
+            let text = format!(
+                "No consumer can take the next message. The consumer on {} {}.",
+                of.connection(key.0),
+                of.state(consumer)
+            );
+            match (consumer.stopped, consumer.unsettled.is_empty()) {
+                (true, _) => {
+                    let remedy = "Call Connection.start() in the consuming application.";
+                    report.add("consumer-stopped", text, remedy);
+                }
+                (false, true) => {
+                    let remedy = "Let the application call receive(), or grant link credit, or add a consumer.";
+                    report.add("no-credit", text, remedy);
+                }
+                (false, false) => report.add("no-credit", text, close(key.0)),
+            }
+        }
+        Obstacle::Exclusive(key, consumer) => {
+            let text = format!(
+                "All messages go to the exclusive consumer on {}, which {}. When it closes, another takes over.",
+                of.connection(key.0),
+                of.state(consumer)
+            );
+            report.add("exclusive-pinned", text, close(key.0));
+        }
+        Obstacle::Group(group, key, consumer) => {
+            let text = format!(
+                "The group {} is pinned to the consumer on {}, which {}. After a reset, another consumer may process the \
+                 group out of order.",
+                excerpt(&group),
+                of.connection(key.0),
+                of.state(consumer)
+            );
+            let remedy = match excerpt(&group) == group {
+                true => manage(&of.resource(), "resetGroup", &[group.into()]),
+                false => manage(&of.resource(), "resetAllGroups", &[]),
+            };
+            report.add("group-pinned", text, remedy);
+        }
+    }
+}
+
+fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
+    const SHOWN: usize = 3;
+    let selectors = of.consumers().filter_map(|(_, it)| it.selector.as_ref());
+    let mut selectors = Vec::from_iter(selectors.take(SHOWN).map(|it| excerpt(it.text())));
+    selectors.dedup();
+    let why = match selectors.is_empty() {
+        true => "The consumers are no-local or have declined it.".to_owned(),
+        false => format!("Selectors: {}", selectors.join("; ")),
+    };
+    let text = format!(
+        "No consumer accepts message {} ({} ready). {why}",
+        entry.message.id,
+        counted(of.queue.ready_len(), "message")
+    );
+    let remedy = format!(
+        "Correct the selector, or add a consumer without one. `{}` shows the message's properties.",
+        manage(&of.resource(), "browse", &[1.into(), 10.into()])
+    );
+    report.add("selector-mismatch", text, remedy);
+}
+
+/// The command that closes a connection, which returns its messages to their queues.
+pub(super) fn close(client: ConnectionId) -> String {
+    manage(
+        "broker",
+        "closeConnectionWithID",
+        &[client.to_string().into()],
+    )
+}
+
+/// When a consumer last received or acknowledged a message; 0 if never.
+fn last_progress(consumer: &Consumer) -> u64 {
+    consumer.last_delivered.max(consumer.last_acknowledged)
+}
+
+impl<'a> Subject<'a> {
+    fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
+        let consumers = self.queue.consumers.iter().take(EXAMINED_MAX);
+        consumers.map(|(key, consumer)| (*key, &**consumer))
+    }
+
+    /// Whether some consumer has lately received or acknowledged a message.
+    pub(super) fn is_flowing(&self) -> bool {
+        self.consumers().any(|(_, it)| !self.is_idle(it))
+    }
+
+    fn is_idle(&self, consumer: &Consumer) -> bool {
+        self.age(last_progress(consumer)) >= STUCK_AFTER
+    }
+
+    fn is_stuck(&self, consumer: &Consumer) -> bool {
+        let has_room = consumer.unsettled.len() < self.cx.settings.limits.unsettled;
+        let is_waiting = !(consumer.can_receive() && has_room) && consumer.active;
+        consumer.stopped || is_waiting && self.is_idle(consumer)
+    }
+
+    /// `None` if the message is about to be delivered, or if the budget ends before all consumers are examined.
+    fn obstacle(&self, entry: &Entry, budget: &mut usize) -> Option<Obstacle<'a>> {
+        let queue = self.queue;
+        let takes = |key: ConsumerKey, it: &Consumer| it.takes(&entry.message, entry.origin, key.0);
+        let consumer = |key| Some((key, &**queue.consumers.get(&key)?));
+        let exclusive = queue.exclusive_consumer().and_then(consumer);
+        let group = queue.group_owner(&entry.message).and_then(|(group, key)| {
+            let (key, owner) = consumer(key)?;
+            takes(key, owner).then_some((group, key, owner))
+        });
+        let pinned = match (exclusive, group) {
+            (Some((key, it)), _) if takes(key, it) && !self.is_stuck(it) => return None,
+            (Some((key, it)), _) => Some(Obstacle::Exclusive(key, it)),
+            (None, Some((_, _, it))) if !self.is_stuck(it) => return None,
+            (None, Some((group, key, it))) => Some(Obstacle::Group(group.into_owned(), key, it)),
+            (None, None) => None,
+        };
+        let mut stuck = None;
+        for (key, consumer) in &queue.consumers {
+            *budget = budget.checked_sub(1)?;
+            if !takes(*key, consumer) {
+                continue;
+            }
+            if !self.is_stuck(consumer) {
+                return pinned;
+            }
+            stuck = stuck.or(Some(Obstacle::Stuck(*key, consumer)));
+        }
+        stuck.or(Some(Obstacle::Selector))
+    }
+
+    /// Why a consumer does not take a message, to follow "the consumer".
+    fn state(&self, consumer: &Consumer) -> String {
+        if consumer.stopped {
+            return "has a session that is not started".to_owned();
+        }
+        if !self.is_stuck(consumer) {
+            return "does not accept the next message".to_owned();
+        }
+        let idle = duration(self.age(last_progress(consumer).max(consumer.since)));
+        match consumer.unsettled.len() {
+            0 => format!("has granted no credit for {idle}"),
+            held => format!(
+                "has no credit left and has held {} for {idle} without acknowledging",
+                counted(held, "message")
+            ),
+        }
+    }
+
+    /// A connection with its protocol, user and address.
+    pub(super) fn connection(&self, id: ConnectionId) -> String {
+        let Some(client) = self.cx.clients.get(id) else {
+            return format!("connection {id}");
+        };
+        let session = client.sessions.values().next();
+        let user = session.map_or("", |it| &it.identity.user);
+        let remote = client.facts.remote();
+        let facts = [client.facts.protocol, user, &remote];
+        let facts = Vec::from_iter(facts.into_iter().filter(|it| !it.is_empty()));
+        format!("connection {id} ({})", excerpt(&facts.join(", ")))
+    }
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A queue that does not exist, and the name that was probably meant.
+
+use std::sync::Arc;
+
+use super::EXAMINED_MAX;
+use super::finding::{Report, named, quoted};
+use crate::context::Context;
+
+/// Longer names are not compared.
+const NAME_MAX: usize = 255;
+
+pub(super) fn report(cx: &Context, asked: &str, report: &mut Report) {
+    let why = |name: &str| {
+        let end_of_options = if name.starts_with('-') { "-- " } else { "" };
+        format!("hind why {end_of_options}{}", quoted(name))
+    };
+    let address = cx.state.addresses.named(asked);
+    let bound = address.and_then(|it| cx.state.queues.get(*it.queues.first()?));
+    let nearest = || nearest(asked, cx.state.queues.names_around(asked, EXAMINED_MAX / 2));
+    let create = |routing: &str| {
+        format!(
+            "{} --{routing} --durable --auto-create-address --silent",
+            named("queue create", asked)
+        )
+    };
+    let (detail, remedy) = match (address, bound) {
+        (Some(_), Some(queue)) => {
+            let name = queue.name();
+            (
+                format!(" That is an address, whose first queue is {name}."),
+                why(name),
+            )
+        }
+        (Some(address), None) => {
+            let detail = " That is an address without queues, so its messages are not kept.";
+            let routing = if address.record.anycast {
+                "anycast"
+            } else {
+                "multicast"
+            };
+            (detail.to_owned(), create(routing))
+        }
+        (None, _) => match nearest() {
+            Some(name) => (format!(" Did you mean {name}?"), why(name)),
+            None => (String::new(), create("anycast")),
+        },
+    };
+    report.add(
+        "missing",
+        format!("There is no queue {asked}.{detail}"),
+        remedy,
+    );
+}
+
+/// The name with the fewest edits from `asked`, ignoring case, if that is few enough for a typing mistake.
+fn nearest<'a>(asked: &str, names: impl Iterator<Item = &'a Arc<str>>) -> Option<&'a Arc<str>> {
+    let mut limit = (asked.len() / 3).clamp(1, 3);
+    let mut found = None;
+    for name in names.filter(|it| it.len() <= NAME_MAX) {
+        if let Some(edits) =
+            (0..=limit).find(|it| is_within(asked.as_bytes(), name.as_bytes(), *it))
+        {
+            found = Some(name);
+            let Some(fewer) = edits.checked_sub(1) else {
+                break;
+            };
+            limit = fewer;
+        }
+    }
+    found
+}
+
+/// Whether `edits` insertions, deletions, replacements or swaps of neighbours make the texts equal.
+fn is_within(one: &[u8], other: &[u8], edits: usize) -> bool {
+    if one.len().abs_diff(other.len()) > edits {
+        return false;
+    }
+    let pairs = one.iter().zip(other);
+    let common = pairs.take_while(|(a, b)| a.eq_ignore_ascii_case(b)).count();
+    let (one, other) = (&one[common..], &other[common..]);
+    if one.is_empty() || other.is_empty() {
+        return true;
+    }
+    let Some(left) = edits.checked_sub(1) else {
+        return false;
+    };
+    let is_swap = matches!((one, other), ([a, b, ..], [c, d, ..]) if a == d && b == c);
+    is_within(&one[1..], &other[1..], left)
+        || is_within(&one[1..], other, left)
+        || is_within(one, &other[1..], left)
+        || is_swap && is_within(&one[2..], &other[2..], left)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_typing_mistake_finds_the_nearest_name_and_another_word_none() {
+        let names = ["DLQ", "invoices", "orders", "orders.eu"].map(Arc::<str>::from);
+        for (asked, expected) in [
+            ("ordres", Some("orders")),
+            ("order.eu", Some("orders.eu")),
+            ("dlq", Some("DLQ")),
+            ("nvoices", Some("invoices")),
+            ("payments", None),
+            ("", None),
+        ] {
+            let found = nearest(asked, names.iter());
+            assert_eq!(found.map(|it| &**it), expected, "{asked}");
+        }
+    }
+}
