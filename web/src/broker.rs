@@ -19,6 +19,9 @@ pub trait Broker: Send + Sync {
     fn may_change(&self, _: &Caller, _: &Resource, _operation: &str) -> bool {
         true
     }
+
+    /// Audits a call of an MBean's operation that the access rules have denied.
+    fn audit_denial(&self, _: &Caller, _mbean: &str, _operation: &str) {}
 }
 
 /// The management API for one caller.

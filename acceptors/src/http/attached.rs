@@ -3,12 +3,14 @@
 
 use std::sync::Arc;
 
+use hind_engine::audit::AuditLogger;
 use hind_model::management::{Answer, Caller, Cause, Fault, Query};
 use hind_web::broker::{Broker, Pending};
 use hind_web::status::{Measurements, Monitor, Status};
 use parking_lot::RwLock;
 
 use crate::broker::BrokerHandle;
+use crate::logging::line::Line;
 use crate::runtime::turn::Turn;
 use crate::supervisor::monitor::BrokerMonitor;
 
@@ -48,5 +50,14 @@ impl Broker for Attached {
             let turn = turn.ok_or_else(|| Fault::new(Cause::Passive, "Broker is not started"))?;
             Broker::query(&*turn, caller, query).await
         })
+    }
+
+    fn audit_denial(&self, caller: &Caller, mbean: &str, operation: &str) {
+        let roles: Vec<&str> = caller.identity.roles.iter().map(String::as_str).collect();
+        let (user, roles, remote) = (&caller.identity.user, roles.join(","), caller.remote);
+        let text = format!(
+            "AMQ601718: User {user}({roles})@{remote} does not have correct role to access {mbean} on management object {operation}"
+        );
+        Line::audit(AuditLogger::Resource, text).log();
     }
 }

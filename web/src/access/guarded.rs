@@ -10,6 +10,7 @@ use super::{Access, Member};
 use crate::broker::{Broker, Management, Pending};
 use crate::mbean::class::Class;
 use crate::mbean::naming_attributes;
+use crate::mbean::object_name::ObjectName;
 
 /// Passes on the queries that [`Access`] allows. A query for rows leaves out the resources that a rule with a key denies.
 pub struct Guarded {
@@ -54,11 +55,18 @@ impl Guarded {
                     // Only the name is asked for, which a permission for a single method must not hide.
                     return self.broker.query(caller, query).await;
                 }
-                self.check(caller, resource, &members).await?;
+                let name = self.name(caller, resource).await?;
+                self.access.check(caller, &name, &members)?;
             }
             Query::Invoke(resource, operation, arguments) => {
                 let member = Member::call(Class::of(resource.kind), operation, arguments);
-                self.check(caller, resource, &[member]).await?;
+                let name = self.name(caller, resource).await?;
+                if let Err(denial) = self.access.check(caller, &name, &[member]) {
+                    let mbean = self.exact_name(caller, resource).await.unwrap_or(name);
+                    self.broker
+                        .audit_denial(caller, &mbean.to_string(), operation);
+                    return Err(denial);
+                }
             }
             Query::Rows {
                 kind,
@@ -79,20 +87,21 @@ impl Guarded {
         self.broker.query(&checked, query).await
     }
 
-    async fn check(
-        &self,
-        caller: &Caller,
-        resource: &Resource,
-        members: &[Member],
-    ) -> Result<(), Fault> {
-        let naming = naming_attributes(resource.kind);
-        let mut values = Vec::new();
-        if !naming.is_empty() && self.access.depends_on_keys() {
-            let broker = &*self.broker;
-            values = Management { broker, caller }.read(resource, naming).await?;
+    /// The name of a resource, as far as the rules look at it.
+    async fn name(&self, caller: &Caller, resource: &Resource) -> Result<ObjectName, Fault> {
+        match self.access.depends_on_keys() {
+            true => self.exact_name(caller, resource).await,
+            false => Ok(self.access.names.of(resource.kind, &resource.name, &[])),
         }
-        let name = self.access.names.of(resource.kind, &resource.name, &values);
-        self.access.check(caller, &name, members)
+    }
+
+    async fn exact_name(&self, caller: &Caller, resource: &Resource) -> Result<ObjectName, Fault> {
+        let broker = &*self.broker;
+        let values = match naming_attributes(resource.kind) {
+            [] => Vec::new(),
+            naming => Management { broker, caller }.read(resource, naming).await?,
+        };
+        Ok(self.access.names.of(resource.kind, &resource.name, &values))
     }
 
     async fn allowed_rows(

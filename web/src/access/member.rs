@@ -6,6 +6,17 @@ use hind_model::json::Json;
 
 use crate::mbean::class::{Class, Operation};
 
+/// Hind's own operations, each with the one of Artemis that shows or changes the same. Rules that were written for Artemis
+/// cannot name them, and must neither hide them from a reader nor let them get past a restriction.
+const COUNTERPARTS: [(&str, &str); 6] = [
+    ("browseMessage", "browse"),
+    ("browseMessages", "browse"),
+    ("countMessagesByOrigin", "countMessages"),
+    ("deleteMqttSession", "destroyQueue"),
+    ("explainQueue", "listQueues"),
+    ("listMqttSessions", "listSessions"),
+];
+
 /// One use of an attribute or operation.
 #[derive(Debug)]
 pub(crate) struct Member {
@@ -20,6 +31,12 @@ pub(crate) struct Member {
 }
 
 impl Member {
+    /// The method of Artemis whose rules apply to this one.
+    pub fn counterpart(&self) -> &str {
+        let found = COUNTERPARTS.iter().find(|(own, _)| *own == self.method);
+        found.map_or(&self.method, |(_, theirs)| theirs)
+    }
+
     /// The reading of an attribute.
     pub fn read(class: &Class, attribute: &str) -> Self {
         // The engine also accepts a lower-case first letter, which must not get past a rule.

@@ -133,6 +133,8 @@ fn lists(rule: &MBeanRule, member: &Member) -> bool {
         Command::Write => &rule.write,
         _ => &rule.exec,
     };
-    let mut names = member.signatures.iter().chain([&member.name]);
+    let counterpart = (member.command == Command::Exec).then(|| member.counterpart());
+    let names = member.signatures.iter().chain([&member.name]);
+    let mut names = names.map(String::as_str).chain(counterpart);
     names.any(|name| patterns.iter().any(|pattern| glob(pattern, name)))
 }

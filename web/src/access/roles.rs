@@ -42,11 +42,8 @@ pub(super) fn check(
     }
     let methods = methods(rules, name.domain(), &keys);
     let is_denied = |member: &&Member| {
-        let needed = match member.method.as_str() {
-            // Hind's own operation only reads, but has none of the prefixes that existing files give to readers.
-            method @ "explainQueue" => methods.named(method).unwrap_or(methods.roles("listQueues")),
-            method => methods.roles(method),
-        };
+        let named = methods.named(&member.method);
+        let needed = named.unwrap_or_else(|| methods.roles(member.counterpart()));
         !needed.iter().any(|role| roles.contains(role))
     };
     match members.iter().find(is_denied) {
