@@ -14,8 +14,12 @@ mod registry;
 mod shape;
 mod signature;
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::task::Poll;
 
+use bytes::Bytes;
 use hind_model::json::Json;
 use hind_model::management::Fault;
 use http::header::{self, HeaderValue};
@@ -38,13 +42,19 @@ use shape::ObjectText;
 pub struct Jolokia {
     access: Arc<Access>,
     process: Process,
+    /// Bytes of the large answers that are being built or sent.
+    answer_bytes: Arc<AtomicUsize>,
 }
 
 impl Jolokia {
     /// An agent under these rules. `memory_max` is the memory limit of the machine or control group in bytes.
     pub fn new(access: Arc<Access>, memory_max: Option<u64>) -> Self {
         let process = Process::new(memory_max);
-        Self { access, process }
+        Self {
+            access,
+            process,
+            answer_bytes: Arc::default(),
+        }
     }
 
     /// Answers a request of an authenticated user. `path` is the raw path after the agent's base, and `management` must be
@@ -66,7 +76,10 @@ impl Jolokia {
             process: &self.process,
         };
         let response = match *request.method() {
-            Method::GET | Method::POST => answer(registry, policy, request, path, is_tls).await,
+            Method::GET | Method::POST => {
+                let budget = Budget::new(Arc::clone(&self.answer_bytes));
+                answer(registry, policy, request, path, is_tls, budget).await
+            }
             _ => Err(Error::http(405, "Jolokia takes GET and POST")),
         };
         let mut response = response.unwrap_or_else(|error| failure(&error));
@@ -98,12 +111,12 @@ async fn answer(
     request: &Request,
     path: &str,
     is_tls: bool,
+    mut budget: Budget,
 ) -> Result<Response, Error> {
     let origin = security::header(request, header::ORIGIN);
     let origin = origin.or_else(|| security::header(request, header::REFERER));
     policy.check_origin(origin, is_tls).map_err(forbidden)?;
     let (calls, options) = decode(request, path)?;
-    let mut budget = Budget::default();
     let method = request.method();
     let body = match calls {
         Calls::One(call) => match run(registry, policy, method, &call, &mut budget).await {
@@ -117,11 +130,12 @@ async fn answer(
                 let separator = if body.len() == 1 { "" } else { "," };
                 body.extend([separator, &envelope(Some(call), outcome)]);
                 budget.bytes = budget.bytes.max(body.len());
+                yield_now().await;
             }
             body + "]"
         }
     };
-    Ok(response(200, options.is_json_type, body))
+    Ok(response(200, options.is_json_type, budget.into_body(body)))
 }
 
 fn decode(request: &Request, path: &str) -> Result<(Calls, Options), Error> {
@@ -155,6 +169,19 @@ async fn run(
     command::run(registry, policy, call, budget).await
 }
 
+/// Lets the web server's one thread answer others, such as health checks, during a bulk that never waits for the broker.
+async fn yield_now() {
+    let mut has_yielded = false;
+    let once = poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    });
+    once.await;
+}
+
 fn forbidden(fault: Fault) -> Error {
     Error::forbidden(fault.message)
 }
@@ -184,11 +211,11 @@ fn envelope(call: Option<&Call>, outcome: Result<String, Error>) -> String {
 /// The response for a failure of the whole HTTP request.
 fn failure(error: &Error) -> Response {
     let status = error.class.map_or(error.status, |_| 200);
-    response(status, false, envelope(None, Err(error.clone())))
+    response(status, false, envelope(None, Err(error.clone())).into())
 }
 
-fn response(status: u16, is_json_type: bool, body: String) -> Response {
-    let mut response = Response::new(body.into());
+fn response(status: u16, is_json_type: bool, body: Bytes) -> Response {
+    let mut response = Response::new(body);
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST);
     let content_type = match is_json_type {
         true => "application/json",

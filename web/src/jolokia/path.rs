@@ -28,7 +28,7 @@ fn element(input: &str) -> IResult<&str, String> {
 
 /// The path with these elements.
 pub(super) fn join(elements: &[String]) -> String {
-    let escape = |it: &String| it.replace('!', "!!").replace('/', "!/").replace('"', "!\"");
+    let escape = |it: &String| it.replace('!', "!!").replace('/', "!/");
     elements.iter().map(escape).collect::<Vec<_>>().join("/")
 }
 

@@ -89,7 +89,10 @@ impl Registry<'_> {
             }
             None => self.read_process(name, mbean.class, attribute).await,
         };
-        value.map_err(|fault| Error::of(fault, name, attribute))
+        value.map_err(|fault| match fault.cause {
+            Cause::NoMember => Error::no_attribute(attribute),
+            _ => Error::of(fault, name, attribute),
+        })
     }
 
     async fn read_process(
