@@ -17,6 +17,8 @@ mod explain;
 pub mod facts;
 pub mod host;
 mod html;
+#[cfg(test)]
+mod mbean_table;
 mod message;
 mod metrics;
 pub mod operation;
