@@ -97,17 +97,13 @@ impl Charts {
 
 /// The tiles of a series' current rates.
 pub fn rate_tiles(series: &Series) -> [Tile; 2] {
+    let tile = |label, counter: Counter, note: &str| Tile {
+        is_rate: true,
+        ..Tile::new(label, text::rate(series.rate(counter)), note)
+    };
     [
-        Tile::new(
-            "In",
-            text::rate(series.rate(|it| it.added)),
-            "added per second",
-        ),
-        Tile::new(
-            "Out",
-            text::rate(series.rate(|it| it.acknowledged)),
-            "acknowledged per second",
-        ),
+        tile("In", |it| it.added, "added"),
+        tile("Out", |it| it.acknowledged, "acknowledged"),
     ]
 }
 

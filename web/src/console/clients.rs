@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The lists of connections, consumers, producers and MQTT sessions.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use hind_model::client_session::SessionExpiry;
 use hind_model::management::Resource;
 
@@ -71,7 +73,7 @@ pub const CONSUMERS: List = List {
         }),
         column("User", "user", |_, row| Cell::name(&row.text("user"))),
         column("Selector", "filter", |_, row| {
-            Cell::name(&row.text("filter")).styled("name code")
+            Cell::name(&row.text("filter")).styled("code")
         }),
         numbers("Delivering", "messagesInTransit", |_, row| {
             Cell::count(row.number("messagesInTransit"))
@@ -80,7 +82,7 @@ pub const CONSUMERS: List = List {
             Cell::count(row.number("messagesAcknowledged"))
         }),
         column("Last delivery", "lastDeliveredTime", |_, row| {
-            time_cell(row, "lastDeliveredTime")
+            age_cell(row, "lastDeliveredTime")
         }),
         column("", "", |cx, row| {
             let fixed = cx
@@ -155,7 +157,7 @@ pub const MQTT_SESSIONS: List = List {
             } else {
                 ""
             };
-            Cell::name(&(filters.join(", ") + more)).styled("name code")
+            Cell::name(&(filters.join(", ") + more)).styled("code")
         }),
         numbers("Subscriptions", "subscriptionCount", |_, row| {
             Cell::count(row.number("subscriptionCount"))
@@ -191,6 +193,17 @@ pub const MQTT_SESSIONS: List = List {
 fn connection_cell(cx: &Context<'_>, row: &Record) -> Cell {
     let remote = row.text("remoteAddress");
     Cell::plain(&remote).linked(CONNECTIONS.url_where(cx, "remoteAddress", &remote))
+}
+
+fn age_cell(row: &Record, field: &str) -> Cell {
+    let age = match row.number(field) {
+        0 => "–".to_owned(),
+        wall => {
+            let age = (UNIX_EPOCH + Duration::from_millis(wall)).elapsed();
+            format!("{} ago", text::duration(age.unwrap_or_default().as_secs()))
+        }
+    };
+    Cell::plain(age).styled("minor")
 }
 
 fn time_cell(row: &Record, field: &str) -> Cell {

@@ -31,7 +31,7 @@ pub const QUEUES: List = List {
         column("Address", "address", |cx, row| {
             let address = row.text("address");
             Cell::name(&address)
-                .styled("name minor")
+                .styled("minor")
                 .linked(cx.url_of("/address", &address))
         }),
         numbers("Messages", "messageCount", |cx, row| {
@@ -240,7 +240,7 @@ async fn findings(cx: &Context<'_>, queue: &Resource) -> Vec<Notice> {
         )];
     }
     let notice = |finding: &Record| Notice {
-        command: text::line(&finding.text("remedy"), 2_000),
+        remedy: text::line(&finding.text("remedy"), 2_000),
         ..Notice::new("warning", text::line(&finding.text("text"), 1_000))
             .titled(&finding.text("cause"))
     };
@@ -256,7 +256,7 @@ async fn oldest(cx: &Context<'_>, queue: &Resource) -> String {
         .filter(|first| first.number("FirstMessageTimestamp") > 0)
     {
         Some(first) => format!(
-            "the first is {} old",
+            "first: {} old",
             text::duration(first.number("FirstMessageAge") / 1_000)
         ),
         None => "on the queue".to_owned(),
@@ -275,7 +275,7 @@ fn settings(queue: &Resource, of: &Record) -> Html {
         (!of.flag("Durable"), "not durable"),
         (of.flag("Temporary"), "temporary"),
         (of.flag("Exclusive"), "exclusive"),
-        (of.flag("AutoDelete"), "deleted when unused"),
+        (of.flag("AutoDelete"), "auto-delete"),
         (of.flag("PurgeOnNoConsumers"), "purged without consumers"),
     ];
     let options = options
@@ -289,7 +289,7 @@ fn settings(queue: &Resource, of: &Record) -> Html {
         ("Filter", name("Filter")),
         ("Last-value key", name("LastValueKey")),
         ("Ring size", limit("RingSize")),
-        ("Most consumers", limit("MaxConsumers")),
+        ("Consumer limit", limit("MaxConsumers")),
         ("Dead letter address", name("DeadLetterAddress")),
         ("Expiry address", name("ExpiryAddress")),
         ("Created by", name("User")),

@@ -107,7 +107,7 @@ impl Heading {
 }
 
 impl Cell {
-    /// Text that the console has written, on one line.
+    /// Text that the console has written.
     pub fn plain(text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -117,7 +117,12 @@ impl Cell {
 
     /// Text that a client has chosen.
     pub fn name(name: &str) -> Self {
-        Self::plain(text::name(name)).styled("name")
+        Self::plain(text::name(name))
+    }
+
+    /// Whether the text may be broken into lines. Short names stay whole.
+    fn wraps(&self) -> bool {
+        self.text.chars().nth(36).is_some()
     }
 
     /// A formatted number. Zeros are faint, so that the others stand out.

@@ -64,7 +64,7 @@ impl Topology {
                 let (state, tone) = match arbiter.is_reachable {
                     Some(true) => ("reachable", "good"),
                     Some(false) => ("unreachable", "bad"),
-                    None => ("asked by the active broker", ""),
+                    None => ("not asked from here", ""),
                 };
                 node("Arbiter", state, arbiter.kind, tone)
             }),

@@ -102,6 +102,8 @@ impl HtmlSafe for Button {}
 pub struct Tile {
     pub label: &'static str,
     pub value: String,
+    /// The value is per second.
+    pub is_rate: bool,
     pub note: String,
     pub url: Option<String>,
     /// The percentage of a limit that is used.
@@ -113,6 +115,7 @@ impl Tile {
         Self {
             label,
             value,
+            is_rate: false,
             note: note.into(),
             url: None,
             used: None,
@@ -182,8 +185,8 @@ pub struct Notice {
     pub tone: &'static str,
     pub title: String,
     pub text: String,
-    /// A command that mends it.
-    pub command: String,
+    /// What mends it: a command, or a sentence.
+    pub remedy: String,
 }
 
 impl Notice {
@@ -192,7 +195,7 @@ impl Notice {
             tone,
             title: String::new(),
             text: text.into(),
-            command: String::new(),
+            remedy: String::new(),
         }
     }
 
