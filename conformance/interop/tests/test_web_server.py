@@ -281,6 +281,7 @@ def test_a_client_certificate_logs_in_under_tls_with_a_masked_store_password(sta
         broker.append("login.config", CERTIFICATE_REALM)
         broker.append("cert-users.properties", "ann=CN=ann, OU=Clients, O=Hind, C=CH\n")
         broker.append("cert-roles.properties", "certified=ann\n")
+        broker.edit("management.xml", '"amq"', '"certified"')
         # The spelling of Artemis's older profiles.
         broker.edit("artemis.profile", "HAWTIO_ROLES=", "HAWTIO_ROLE=certified\n#")
         broker.append("artemis.profile", 'JAVA_ARGS="$JAVA_ARGS -Dhawtio.realm=certificates"\n')
