@@ -51,6 +51,8 @@ INCOMPARABLE = {
 VARYING = {"id", "messageID", "timestamp", "persistentSize"}
 UNSUPPORTED = {"createBridge", "destroyBridge", "createConnectorService", "destroyConnectorService", "replay", "scaleDown",
                "startBrokerConnection", "stopBrokerConnection", "freezeReplication"}
+# Later versions of Artemis have these, by name and number of parameters.
+LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 ADDED = {"explainQueue", "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessages", "countMessagesByOrigin"}
 
@@ -113,9 +115,10 @@ def test_list_has_the_same_members_and_signatures(pair, mbean):
         operations = defaultdict(list)
         for name, overloads in info.get("op", {}).items():
             for it in overloads if isinstance(overloads, list) else [overloads]:
-                operations[name, isinstance(overloads, list)].append(([(a["name"], a["type"]) for a in it["args"]], it["ret"], sorted(it)))
+                if name not in without and (name, len(it["args"])) not in LATER_SIGNATURES:
+                    operations[name].append(([(a["name"], a["type"]) for a in it["args"]], it["ret"], sorted(it)))
         attributes = {name: (it["type"], it["rw"], sorted(it)) for name, it in info["attr"].items()}
-        return sorted(info), info["class"], attributes, {key: sorted(it) for key, it in operations.items() if key[0] not in without}
+        return sorted(info), info["class"], attributes, {key: sorted(it) for key, it in operations.items()}
 
     assert members(pair[1], ADDED) == members(pair[0], UNSUPPORTED)
 

@@ -21,6 +21,8 @@ pub(super) fn choose<'a>(
     let overloads = class.overloads(name);
     let found = match (types, overloads.as_slice()) {
         (None, [only]) => Some(*only),
+        // Artemis 2.44 has only the first signature, so its clients give none.
+        (None, [first, ..]) if name == "retryMessages" => Some(*first),
         (None, _) => None,
         (Some(types), all) => {
             let types: Vec<_> = types.split(',').map(str::trim).collect();
