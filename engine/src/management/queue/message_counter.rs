@@ -11,6 +11,9 @@ use crate::management::html::{cells, escaped};
 use crate::management::operation::{Call, Operation, Outcome};
 use crate::queue::message_counter::{MessageCounter, Totals};
 
+/// A date, and the messages added in each of its hours.
+type Day = (String, [Option<u64>; 24]);
+
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("listMessageCounter", &[], |call, id, _| {
         call.counter_as_json(id)
@@ -107,7 +110,7 @@ impl Call<'_, '_> {
         .into())
     }
 
-    fn history(&mut self, id: QueueId) -> Result<Vec<(String, [Option<u64>; 24])>, Failure> {
+    fn history(&mut self, id: QueueId) -> Result<Vec<Day>, Failure> {
         let (wall, days) = (self.turn.now.wall, self.management.sampler.days());
         let days = self.counter(id)?.days(wall, days);
         let days: Vec<_> = days.map(|(day, hours)| (short_date(day), hours)).collect();
