@@ -144,6 +144,8 @@ fn inputs_submitted_during_a_turn_form_the_next_one_without_blocking() {
         release.send(()).expect("the node waits");
         holder.join().expect("ends");
     });
+    // After a slow first turn the holder leaves the rest to the timer's task, which does not run here.
+    turn.submit_all([]);
     assert_eq!(*turns.lock(), [1, 10]);
 }
 
