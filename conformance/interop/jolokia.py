@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Jolokia requests, and an instance of Hind or Artemis with users of several roles."""
 
+from collections.abc import Mapping, Sequence
+from typing import Any
 from urllib.parse import quote
 
 from broker import Broker
@@ -12,34 +14,36 @@ BASE = "/console/jolokia"
 USERS = ["viewer", "orders", "scaler", "nobody"]
 SEND = "sendMessage(java.util.Map,int,java.lang.String,boolean,java.lang.String,java.lang.String)"
 
+Request = dict[str, Any]
 
-def quoted(name):
+
+def quoted(name: str) -> str:
     return '"' + "".join({"\n": "\\n"}.get(it, "\\" + it if it in '\\"*?' else it) for it in name) + '"'
 
 
-def address(name, broker=BROKER):
+def address(name: str, broker: str = BROKER) -> str:
     return f"{broker},component=addresses,address={quoted(name)}"
 
 
-def queue(name, on=None, routing="anycast", broker=BROKER):
+def queue(name: str, on: str | None = None, routing: str = "anycast", broker: str = BROKER) -> str:
     return f'{address(on or name, broker)},subcomponent=queues,routing-type="{routing}",queue={quoted(name)}'
 
 
-def read(mbean, attribute=None, **more):
+def read(mbean: str, attribute: str | list[str] | None = None, **more: object) -> Request:
     return {"type": "read", "mbean": mbean, **({} if attribute is None else {"attribute": attribute}), **more}
 
 
-def write(mbean, attribute, value):
+def write(mbean: str, attribute: str, value: object) -> Request:
     return {"type": "write", "mbean": mbean, "attribute": attribute, "value": value}
 
 
-def execute(mbean, operation, *arguments, **more):
+def execute(mbean: str, operation: str, *arguments: object, **more: object) -> Request:
     """`String` in the signature stands for `java.lang.String`."""
     operation = operation.replace("java.lang.String", "String").replace("String", "java.lang.String")
     return {"type": "exec", "mbean": mbean, "operation": operation, "arguments": list(arguments), **more}
 
 
-def url(*elements):
+def url(*elements: str) -> str:
     """The path of a GET request."""
     return "".join("/" + quote(it.replace("!", "!!").replace("/", "!/"), safe="/!:=,*()") for it in elements)
 
@@ -47,11 +51,12 @@ def url(*elements):
 class Managed(Broker):
     """A broker named `b`. `files` replaces files of etc, or deletes those that are None; `java_args` go into the profile."""
 
-    def __init__(self, program, files=None, java_args="", flags=(), **options):
+    def __init__(self, program: str, files: Mapping[str, str | bytes | None] | None = None, java_args: str = "",
+                 flags: Sequence[str] = (), **options: Any) -> None:
         super().__init__(program, ["--name", "b", "--no-autotune", "--nio", *flags], anonymous=False, start_seconds=180, **options)
         self.files, self.java_args = files or {}, java_args
 
-    def create(self):
+    def create(self) -> None:
         super().create()
         etc = self.instance / "etc"
         additions = {
@@ -68,19 +73,19 @@ class Managed(Broker):
             else:
                 (etc / name).write_bytes(content if isinstance(content, bytes) else content.encode())
 
-    def send(self, request, user=None, **options):
+    def send(self, request: object, user: str | None = None, **options: Any) -> Any:
         """The response to a request: the path of a GET, or the body of a POST."""
         if user:
             options["login"] = (user, user)
         return self.http(BASE + request, **options) if isinstance(request, str) else self.http(BASE, request, **options)
 
-    def ask(self, request, user=None, **options):
+    def ask(self, request: object, user: str | None = None, **options: Any) -> Any:
         """The JSON answer."""
         reply = self.send(request, user, **options)
         assert reply.status == 200, reply.text
         return reply.json()
 
-    def value(self, request, user=None):
+    def value(self, request: object, user: str | None = None) -> Any:
         """The result of a request that must succeed."""
         answer = self.ask(request, user)
         assert answer["status"] == 200, answer
