@@ -79,7 +79,7 @@ def main() -> int:
             artemis = Broker(options.artemis, ARTEMIS_FLAGS, start_seconds=300, configure=part.configure)
             recording.save(part.name, ({} if is_whole else recorded) | answers_of(part, artemis, jars, wants))
         else:
-            hind = Broker(options.hind, ["--no-fsync"], configure=part.configure)
+            hind = Broker(options.hind, ["--no-web", "--no-fsync"], configure=part.configure)
             passed &= compare(part, recorded, answers_of(part, hind, jars, wants), is_whole)
     return 0 if passed else 1
 
