@@ -126,7 +126,8 @@ def prove(options, group):
         print(f"drained {counts} in {seconds:.0f} s")
         report(watch)
         assert group.kills() == 0, f"the kernel killed {group.kills()} processes"
-        assert watch.peak_rss < LIMIT, f"resident: {watch.peak_rss >> 20} MiB"
+        data = watch.peak_rss - (broker.memory_kib("RssFile") << 10)
+        assert data < LIMIT * 7 // 8, f"resident beside the program file: {data >> 20} MiB"
         assert broker.stop() == 0, "the broker did not end in order"
     print("ok  nothing receipted was lost, nothing came twice, all in order, below the limit")
 
