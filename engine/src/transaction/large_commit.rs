@@ -112,6 +112,11 @@ impl LargeCommits {
         self.preparing().any(|it| it.xid == *xid)
     }
 
+    /// Whether the parts of any XA branch are being stored.
+    pub(super) fn is_preparing_any(&self) -> bool {
+        self.preparing().next().is_some()
+    }
+
     /// The size of the messages of the XA branches that are being prepared.
     pub(super) fn preparing_bytes(&self) -> u64 {
         self.preparing().map(|it| it.bytes).sum()

@@ -42,7 +42,12 @@ impl Transactions {
             command,
             ticket,
         };
-        if branch_of(&request.command).is_some_and(|xid| self.large_commits.is_preparing(xid)) {
+        let must_wait = match &request.command {
+            // A transaction manager takes a branch that is not listed for rolled back.
+            XaCommand::Recover => self.large_commits.is_preparing_any(),
+            command => branch_of(command).is_some_and(|xid| self.large_commits.is_preparing(xid)),
+        };
+        if must_wait {
             router.cx.begin_job(Some(from));
             return self.postponed.push(request);
         }
