@@ -445,7 +445,7 @@ async fn sleep_until(moment: Option<tokio::time::Instant>) {
 }
 
 /// Errors of accept(2) that concern one client only.
-fn is_clients_fault(error: &io::Error) -> bool {
+pub(crate) fn is_clients_fault(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
     matches!(
         error.kind(),

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 use super::WebOptions;
 use super::connection::{self, Endpoint, Shared};
 use crate::acceptor::options::AcceptorOptions;
-use crate::acceptor::{registry, tls};
-use crate::logging::catalogue::security;
+use crate::acceptor::{is_clients_fault, registry, tls};
+use crate::logging::catalogue::{acceptors, security};
 
 /// The pause after the system has refused a connection, usually for lack of descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -79,7 +79,16 @@ async fn accept(listener: TcpListener, endpoint: Arc<Endpoint>) {
     loop {
         match listener.accept().await {
             Ok((socket, remote)) => connection::admit(socket, remote, &endpoint),
-            Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
+            Err(error) if is_clients_fault(&error) => {}
+            Err(error) => {
+                if endpoint.shared.quota.admits("", "accept", 1).is_some() {
+                    acceptors::ACCEPT_FAILED.log(format!(
+                        "The web server cannot accept connections: {error}. New requests wait while it retries; check \
+                         the limit of open files and the free memory."
+                    ));
+                }
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
         }
         // A displaced connection gives up its descriptor before the next one is accepted.
         tokio::task::yield_now().await;
