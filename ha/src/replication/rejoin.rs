@@ -64,6 +64,7 @@ impl Node {
         // Compaction may have released what the tail wrote again; and an unmerged tail is useless without its files.
         let may_cut = after > Position(0)
             && self.storage.is_whole_at(after)
+            && (state == TailState::Parked || self.had_copied_all_at(after))
             && (state != TailState::Cut || self.engine.state().files().is_empty());
         match self.storage.segment_of(after.next()).filter(|_| may_cut) {
             Some(segment) => {
@@ -72,6 +73,16 @@ impl Node {
             }
             None => self.discard_all(state, effects),
         }
+    }
+
+    /// Whether the log is known to have been a complete copy at `position`. A copy that starts after position 1 is complete
+    /// only with the records that the peer's compaction had moved behind that start, and the log does not say where they end.
+    /// A broker that wrote the next record itself had all of them.
+    fn had_copied_all_at(&self, position: Position) -> bool {
+        let state = self.identity.as_ref().expect(IDENTIFIED);
+        let next = state.history.iter().rfind(|it| it.first <= position.next());
+        self.storage.oldest() == Position(1)
+            || next.is_some_and(|entry| state.broker_id.has_entered(entry.branch))
     }
 
     /// Sets the journal, the pages and the large bodies aside, to copy the active broker's.
