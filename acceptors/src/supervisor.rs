@@ -254,6 +254,7 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
                 self.coordinators.want(&name, wanted)
             }
+            DeferredEffect::Door(HostCommand::Outgoing(_)) => {}
             DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
             DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {

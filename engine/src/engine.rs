@@ -21,6 +21,7 @@ use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand,
 };
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, TransactionId};
+use hind_model::outgoing::OutgoingId;
 use hind_model::terminus::TerminusCommand;
 
 use crate::consumer_key::ConsumerKey;
@@ -240,6 +241,10 @@ impl Engine {
                     .xa(&mut self.router, from, session, command, ticket, turn)
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
+            Command::Outgoing(OutgoingId::Node(number), report) => self
+                .management
+                .request_of_node(NodeRequest::Report(number, report)),
+            Command::Outgoing(OutgoingId::Engine(_), _) => {}
             Command::Advisory(command) => self.router.advisory_command(from, command, turn),
             Command::Resource(session, resource, ticket) => {
                 self.router.resource(from, session, &resource, ticket, turn)

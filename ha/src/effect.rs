@@ -8,6 +8,7 @@ use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, Ticket};
+use hind_model::outgoing;
 use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
@@ -58,6 +59,8 @@ pub enum HostCommand {
     Lock(Arc<str>, bool),
     /// Carry out a management operation, and answer with [`Input::Managed`](crate::input::Input::Managed) and this ticket.
     Manage(Ticket, HostRequest),
+    /// Make or end a connection to another broker.
+    Outgoing(outgoing::Request),
     /// Restart: drop the node when the disk has completed its requests, and start a new one.
     Again,
     /// The node has nothing left to do: end the process with success (`true`) or failure.

@@ -10,6 +10,7 @@ use hind_engine::settings::reload::Reloadable;
 use hind_engine::storage::request::Completion;
 use hind_model::command::Command;
 use hind_model::id::{ConnectionId, Ticket};
+use hind_model::outgoing::OutgoingId;
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -46,6 +47,10 @@ pub enum Input {
     Member(Member),
     /// A link to the cluster's broker at this address has opened (`true`) or closed.
     Reached(Arc<str>, bool),
+    /// An outgoing connection has ended or could not be made, for this reason. It follows the connection's `Disconnected`.
+    OutgoingEnded(OutgoingId, String),
+    /// The discovery group of this name has found a broker at this address (`true`), or has lost it.
+    Discovered(Arc<str>, Arc<str>, bool),
     /// An event at the lock of a shared store.
     Store(StoreEvent),
     /// The state of this lock coordinator's lock.

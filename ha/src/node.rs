@@ -195,6 +195,7 @@ impl Node {
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
             Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
+            Input::OutgoingEnded(..) | Input::Discovered(..) => {}
             Input::Connected(_)
             | Input::Introduced(..)
             | Input::Rejected(..)
@@ -408,6 +409,8 @@ impl Node {
             | Input::HostState(_)
             | Input::Query(_)
             | Input::Reached(..)
+            | Input::OutgoingEnded(..)
+            | Input::Discovered(..)
             | Input::Store(_) => {
                 unreachable!("`step` handles the inputs that are not the engine's")
             }

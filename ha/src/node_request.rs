@@ -15,6 +15,8 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::StartLock(name) => commands.push(HostCommand::Lock(name, true)),
         NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
+        NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
+        NodeRequest::Report(..) => {}
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {
                 store.enable_failover_on_shutdown();

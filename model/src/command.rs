@@ -20,6 +20,7 @@ use crate::id::{
     UploadId,
 };
 use crate::message::{LargeBody, Message, Qos};
+use crate::outgoing::{OutgoingId, Report};
 use crate::security::user::Identity;
 use crate::terminus::TerminusCommand;
 use crate::topology::Member;
@@ -51,6 +52,8 @@ pub enum Command {
     Meet(Member),
     /// Announce the connection or a consumer, or watch temporary destinations.
     Advisory(AdvisoryCommand),
+    /// The machine of an outgoing connection reports to the node.
+    Outgoing(OutgoingId, Box<Report>),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.

@@ -14,6 +14,7 @@ use crate::client_session::ClientSubscription;
 use crate::id::Xid;
 use crate::id::{ConsumerId, DeliveryId, DownloadId, PacketId, Ticket, UploadId};
 use crate::message::{Message, Qos};
+use crate::outgoing::Order;
 use crate::security::permissions::Permission;
 use crate::security::user::Identity;
 use crate::terminus::Resumed;
@@ -58,6 +59,8 @@ pub enum Event {
     /// A transaction has ended that held deliveries of a consumer with
     /// [`KeepOnRollback`](crate::command::ConsumerCommand::KeepOnRollback).
     Concluded(Box<Concluded>),
+    /// An order for the machine of an outgoing connection.
+    Outgoing(Box<Order>),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }

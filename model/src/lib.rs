@@ -15,6 +15,7 @@ pub mod id;
 pub mod json;
 pub mod management;
 pub mod message;
+pub mod outgoing;
 pub mod protocol;
 pub mod random;
 pub mod security;

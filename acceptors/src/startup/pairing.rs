@@ -47,7 +47,7 @@ pub fn pair_settings(settings: &Settings) -> Option<PairSettings> {
                     _ => None,
                 }
             }
-            Peers::Discovered(_) => None,
+            Peers::Discovered(_) | Peers::Resolved(_) => None,
         },
         allow_failback: match &replication.role {
             ReplicationRole::Backup(standby) => standby.allow_failback,
@@ -176,6 +176,7 @@ pub fn peers(settings: &Settings) -> Option<PeerOptions> {
             (all, None)
         }
         Peers::Discovered(group) => (Vec::new(), Some(group.clone())),
+        Peers::Resolved(_) => (Vec::new(), None),
     };
     Some(PeerOptions {
         greeting: cluster_greeting(settings).unwrap_or_default(),
@@ -197,6 +198,7 @@ pub fn cluster(settings: &Settings) -> Option<ClusterOptions> {
             None => (connectors.iter().map(address).collect(), None),
         },
         Peers::Discovered(group) => (Vec::new(), Some(group.clone())),
+        Peers::Resolved(_) => (Vec::new(), None),
     };
     let direct_only = matches!(
         connection.peers,

@@ -194,6 +194,8 @@ impl ToyNode {
             | Input::Member(_)
             | Input::Lock(..)
             | Input::Managed(..)
+            | Input::OutgoingEnded(..)
+            | Input::Discovered(..)
             | Input::HostState(_)
             | Input::Query(_)
             | Input::Reached(..)

@@ -57,6 +57,11 @@ impl Settings {
             reject_empty_validated_user: self.security.reject_empty_validated_user,
             max_queues: self.max_queues(),
             audit: self.audit,
+            cluster: hind_model::settings::ClusterSettings {
+                user: self.cluster.user.clone(),
+                connections: self.cluster.connections.clone(),
+                ..Default::default()
+            },
             wildcard: self.wildcards,
             uuid_namespace: self.uuid_namespace.as_deref().map(Into::into),
             id_cache_size: self.ids.id_cache_size,

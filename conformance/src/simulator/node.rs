@@ -447,6 +447,7 @@ impl Process {
                 | HostCommand::Start(_)
                 | HostCommand::Stop(_)
                 | HostCommand::Lock(..)
+                | HostCommand::Outgoing(_)
                 | HostCommand::Manage(..) => {}
             }
         }

@@ -148,6 +148,19 @@ pub enum Peers {
     },
     /// `<discovery-group-ref>`: the brokers that announce themselves in the group.
     Discovered(DiscoveryGroup),
+    /// `<discovery-group-ref>` to a group of host names: the brokers at all of their addresses.
+    Resolved(DnsGroup),
+}
+
+/// A `<discovery-group>` that finds brokers by resolving host names, such as that of a headless Kubernetes service.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct DnsGroup {
+    /// Unique among discovery groups.
+    pub name: String,
+    /// The names to resolve, each with the port of the brokers' acceptor.
+    pub hosts: Vec<(String, u16)>,
+    /// How often the names are resolved.
+    pub refresh_period: Duration,
 }
 
 impl Peers {

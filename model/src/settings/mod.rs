@@ -4,6 +4,7 @@
 //! `hind-config` builds them from broker.xml and `hind-engine` uses them; neither crate depends on the other.
 
 mod audit;
+mod cluster;
 mod deployment;
 mod engine;
 mod facts;
@@ -13,6 +14,7 @@ mod plugins;
 mod uuid_namespace;
 
 pub use audit::{Audit, AuditLogger};
+pub use cluster::{BridgeDeployment, ClusterSettings, GroupingHandler, ScaleDown};
 pub use deployment::{
     ADD_HEADERS, AddressDeployment, DivertDeployment, DivertRouting, QueueDeployment,
 };

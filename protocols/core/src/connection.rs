@@ -270,7 +270,11 @@ impl Connection {
             Event::Unblocked => self.blocked.end(),
             Event::Detached(consumer, _) => self.detached(consumer.0, out),
             // These concern MQTT's client sessions.
-            Event::Attached(..) | Event::TakenOver | Event::Temporary(_) | Event::Concluded(_) => {}
+            Event::Attached(..)
+            | Event::TakenOver
+            | Event::Temporary(_)
+            | Event::Concluded(_)
+            | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {
                 self.each_session(out, Session::confirm_all);

@@ -290,7 +290,7 @@ impl Connection {
                 }
             }
             // MQTT issues no queries.
-            Event::Answer(..) | Event::Temporary(_) | Event::Concluded(_) => {}
+            Event::Answer(..) | Event::Temporary(_) | Event::Concluded(_) | Event::Outgoing(_) => {}
         }
     }
 

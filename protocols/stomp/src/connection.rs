@@ -331,7 +331,8 @@ impl Connection {
             | Event::Attached(..)
             | Event::TakenOver
             | Event::Temporary(_)
-            | Event::Concluded(_) => {}
+            | Event::Concluded(_)
+            | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
         }

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The settings by which messages move between brokers: bridges, cluster connections, message groups and scale-down.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::DivertRouting;
+use crate::ha::cluster::{ClusterConnection, ClusterUser, Peers};
+use crate::outgoing::{Retry, Timeouts};
+use crate::security::user::Credentials;
+
+/// The engine's part of the cluster settings.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClusterSettings {
+    /// The credentials of cluster members; `None`: no cluster bridge is made.
+    pub user: Option<ClusterUser>,
+    /// The cluster connections.
+    pub connections: Vec<ClusterConnection>,
+    /// The Core bridges.
+    pub bridges: Vec<BridgeDeployment>,
+    /// `<grouping-handler>`.
+    pub grouping: Option<GroupingHandler>,
+    /// `<scale-down>`, if it is enabled.
+    pub scale_down: Option<ScaleDown>,
+    /// `internal-naming-prefix`: the start of the names of store-and-forward queues.
+    pub internal_prefix: Arc<str>,
+}
+
+impl Default for ClusterSettings {
+    fn default() -> Self {
+        Self {
+            user: None,
+            connections: Vec::new(),
+            bridges: Vec::new(),
+            grouping: None,
+            scale_down: None,
+            internal_prefix: "$.artemis.internal.".into(),
+        }
+    }
+}
+
+/// A `<bridge>`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct BridgeDeployment {
+    /// Unique among bridges.
+    pub name: Arc<str>,
+    /// The local queue (`queue-name`).
+    pub queue: Arc<str>,
+    /// The address at the other broker; `None`: each message's own.
+    pub forwarding_address: Option<Arc<str>>,
+    /// Only matching messages are forwarded; empty for all.
+    pub filter: String,
+    /// `routing-type`.
+    pub routing: DivertRouting,
+    /// The properties of the header transformer, if it is configured.
+    pub headers: Option<Vec<(Arc<str>, Arc<str>)>>,
+    /// The brokers to connect to.
+    pub peers: Peers,
+    /// Whether the bridge follows its target to the target's backup.
+    pub ha: bool,
+    /// `user` and `password`; the cluster's by default.
+    pub credentials: Credentials,
+    /// The client id that the other broker shows.
+    pub client_id: Option<Arc<str>>,
+    /// The number of connections.
+    pub concurrency: u32,
+    /// `use-duplicate-detection`.
+    pub duplicate_detection: bool,
+    /// `confirmation-window-size`, in bytes.
+    pub confirmation_window: u64,
+    /// `producer-window-size`, in bytes; `None`: no flow control.
+    pub producer_window: Option<u64>,
+    /// Messages from this size are sent in parts.
+    pub min_large_message_size: u64,
+    /// The time limits of its connections.
+    pub timeouts: Timeouts,
+    /// When a connection is tried again.
+    pub retry: Retry,
+    /// How often the same node is tried before another one; `None`: without end.
+    pub reconnect_attempts_same_node: Option<u32>,
+    /// How long a stopping bridge waits for the confirmation of messages in flight.
+    pub pending_ack_timeout: Duration,
+}
+
+/// A `<grouping-handler>`: keeps a message group on one node of the cluster.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct GroupingHandler {
+    /// Its name.
+    pub name: Arc<str>,
+    /// This node decides (`LOCAL`); otherwise it asks the one that does (`REMOTE`).
+    pub is_local: bool,
+    /// The address filter of its notifications.
+    pub address: Arc<str>,
+    /// How long a send waits for the decision.
+    pub timeout: Duration,
+    /// A group that is unused for this long is forgotten; `None`: never.
+    pub group_timeout: Option<Duration>,
+    /// How often unused groups are looked for.
+    pub reaper_period: Duration,
+}
+
+/// A `<scale-down>`: on an orderly stop, the node hands its messages to another one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ScaleDown {
+    /// Only a node of this group is chosen.
+    pub group_name: Option<Arc<str>>,
+    /// The brokers to choose from; if there are none, the members of the cluster.
+    pub peers: Peers,
+}
