@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::DivertRouting;
-use crate::ha::cluster::{ClusterConnection, ClusterUser, Peers};
+use crate::ha::cluster::{BroadcastGroup, ClusterConnection, ClusterUser, Peers};
+use crate::ha::connector::Connector;
 use crate::outgoing::{Retry, Timeouts};
 use crate::security::user::Credentials;
 
@@ -18,6 +19,12 @@ pub struct ClusterSettings {
     pub connections: Vec<ClusterConnection>,
     /// The Core bridges.
     pub bridges: Vec<BridgeDeployment>,
+    /// All connectors, for the bridges that management creates.
+    pub connectors: Vec<Connector>,
+    /// All discovery groups, for the bridges that management creates. None is [`Peers::Static`].
+    pub discovery_groups: Vec<Peers>,
+    /// The broadcast groups, for management.
+    pub broadcast_groups: Vec<BroadcastGroup>,
     /// `<grouping-handler>`.
     pub grouping: Option<GroupingHandler>,
     /// `<scale-down>`, if it is enabled.
@@ -32,6 +39,9 @@ impl Default for ClusterSettings {
             user: None,
             connections: Vec::new(),
             bridges: Vec::new(),
+            connectors: Vec::new(),
+            discovery_groups: Vec::new(),
+            broadcast_groups: Vec::new(),
             grouping: None,
             scale_down: None,
             internal_prefix: "$.artemis.internal.".into(),
