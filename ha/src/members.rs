@@ -103,6 +103,8 @@ impl Node {
     /// Adds the cluster's members to a topology update of this turn, and passes it to the engine.
     pub(crate) fn publish_topology(&mut self, effects: &mut Effects) {
         if let Some(topology) = &mut effects.topology {
+            let scale_down = self.settings.engine.cluster.scale_down.as_ref();
+            topology.scale_down_group = scale_down.and_then(|it| it.group_name.clone());
             topology.members = self.members.present();
             self.engine.set_topology(topology);
         }

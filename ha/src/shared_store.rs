@@ -193,7 +193,7 @@ impl Store {
             active,
             backup,
             is_here,
-            members: Arc::default(),
+            ..Topology::default()
         };
         let published = self.published.as_ref();
         if published.is_some_and(|published| {

@@ -18,8 +18,10 @@ pub struct Topology {
     pub backup: Option<Arc<str>>,
     /// This broker is the active server. If not, its clients must reconnect elsewhere.
     pub is_here: bool,
-    /// The other nodes of the cluster. Clients are not redirected to them, as messages do not move between nodes.
+    /// The other nodes of the cluster, ordered by node id.
     pub members: Arc<[Member]>,
+    /// The group within which this node scales down (`<scale-down>`'s `group-name`).
+    pub scale_down_group: Option<Arc<str>>,
 }
 
 /// Another node of the cluster, as its brokers announce it.
@@ -37,6 +39,8 @@ pub struct Member {
     pub connector: Option<Arc<str>>,
     /// This broker has a link to the node's active server.
     pub is_reached: bool,
+    /// The group within which the node scales down, and takes the messages of others.
+    pub scale_down_group: Option<Arc<str>>,
 }
 
 impl Topology {

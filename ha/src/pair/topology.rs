@@ -95,7 +95,7 @@ impl Pair {
             active,
             backup,
             is_here: matches!(self.role, Role::Active(_) | Role::Frozen { .. }),
-            members: Arc::default(),
+            ..Topology::default()
         };
         let last = client_topology.last.as_ref();
         if last.is_some_and(|(epoch, last)| (*epoch, last) == (state.epoch, &topology)) {

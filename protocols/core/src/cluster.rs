@@ -33,7 +33,7 @@ pub fn announcement(topology: &Topology, reach: Reach<'_>) -> Option<Packet> {
         current_event_id: topology.event,
         connector: Some(connector(&topology.active)?),
         backup_connector: connector(&topology.backup),
-        scale_down_group_name: None,
+        scale_down_group_name: topology.scale_down_group.as_deref().map(str::to_owned),
     })))
 }
 
@@ -55,6 +55,7 @@ pub fn node_from_announce(update: NodeAnnounce) -> Node {
         backup,
         connector: connector.map(connector_text),
         is_reached: false,
+        scale_down_group: update.scale_down_group_name.map(Into::into),
     }
 }
 
@@ -68,6 +69,7 @@ pub fn node_from_topology(update: ClusterTopology) -> Node {
         connector: member.and_then(|member| member.primary.as_ref().map(connector_text)),
         node_id: update.node_id.into(),
         is_reached: false,
+        scale_down_group: update.scale_down_group_name.0.flatten().map(Into::into),
     }
 }
 
@@ -78,6 +80,7 @@ pub(crate) fn own_node(topology: &Topology) -> Node {
         event: topology.event,
         active: topology.active.clone(),
         backup: topology.backup.clone(),
+        scale_down_group: topology.scale_down_group.clone(),
         ..Node::default()
     }
 }
@@ -110,7 +113,7 @@ fn in_form(node: &Node, last: bool, reach: Reach<'_>, version: Version, form: u8
             last,
         }),
         backup_group_name: Form(Some(None)),
-        scale_down_group_name: Form(Some(None)),
+        scale_down_group_name: Form(Some(node.scale_down_group.as_deref().map(str::to_owned))),
         server_version: Form(Some(Version::NEWEST.number())),
     };
     Packet::ClusterTopology(Box::new(topology.in_form(form)))
