@@ -61,6 +61,8 @@ pub enum Event {
     Concluded(Box<Concluded>),
     /// An order for the machine of an outgoing connection.
     Outgoing(Box<Order>),
+    /// The broker has handed its messages to this node. [`Event::Stopping`] follows; only members of the cluster are told.
+    ScaledDown(Arc<str>),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }

@@ -18,6 +18,7 @@ pub mod message;
 pub mod outgoing;
 pub mod protocol;
 pub mod random;
+pub mod scale_down;
 pub mod security;
 pub mod selector;
 pub mod settings;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::address::settings::Factor;
 use crate::ha::NodeId;
 use crate::message::{Message, Properties};
+use crate::scale_down::{HandOver, Step};
 use crate::security::user::Credentials;
 use crate::settings::DivertRouting;
 use crate::topology::Member;
@@ -68,6 +69,8 @@ pub enum Task {
     Membership,
     /// Forward the messages of a local queue.
     Forward(Box<Forward>),
+    /// Hand queues over to the other broker, step by step.
+    ScaleDown(Box<HandOver>),
 }
 
 /// The work of one connection of a Core bridge or a cluster bridge.
@@ -143,6 +146,8 @@ pub enum Report {
     },
     /// The other broker has refused the login. The machine closes.
     LoginRefused(String),
+    /// The target of a scale-down has confirmed the last [`Step`].
+    StepDone,
 }
 
 /// What the engine tells the machine of an outgoing connection.
@@ -154,6 +159,8 @@ pub enum Order {
     Finish,
     /// Send this message as it is, without a duplicate id or a confirmation, such as a management request.
     Send(Arc<Message>),
+    /// The next step of a scale-down.
+    Step(Step),
 }
 
 /// When a connection is tried again.

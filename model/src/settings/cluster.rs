@@ -27,7 +27,7 @@ pub struct ClusterSettings {
     pub broadcast_groups: Vec<BroadcastGroup>,
     /// `<grouping-handler>`.
     pub grouping: Option<GroupingHandler>,
-    /// `<scale-down>`, if it is enabled.
+    /// `<scale-down>`, enabled or not.
     pub scale_down: Option<ScaleDown>,
     /// `internal-naming-prefix`: the start of the names of store-and-forward queues.
     pub internal_prefix: Arc<str>,
@@ -112,8 +112,21 @@ pub struct GroupingHandler {
 /// A `<scale-down>`: on an orderly stop, the node hands its messages to another one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ScaleDown {
-    /// Only a node of this group is chosen.
+    /// When the node scales down without being asked by management.
+    pub trigger: ScaleDownTrigger,
+    /// The node announces this group, and chooses only a node that announces it too.
     pub group_name: Option<Arc<str>>,
     /// The brokers to choose from; if there are none, the members of the cluster.
     pub peers: Peers,
+}
+
+/// When a node scales down by itself.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ScaleDownTrigger {
+    /// Never: `enabled` is false.
+    Never,
+    /// On an orderly stop.
+    Stop,
+    /// As a backup, instead of serving.
+    Activation,
 }

@@ -14,7 +14,9 @@ mod plugins;
 mod uuid_namespace;
 
 pub use audit::{Audit, AuditLogger};
-pub use cluster::{BridgeDeployment, ClusterSettings, GroupingHandler, ScaleDown};
+pub use cluster::{
+    BridgeDeployment, ClusterSettings, GroupingHandler, ScaleDown, ScaleDownTrigger,
+};
 pub use deployment::{
     ADD_HEADERS, AddressDeployment, DivertDeployment, DivertRouting, QueueDeployment,
 };

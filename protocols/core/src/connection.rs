@@ -274,6 +274,7 @@ impl Connection {
             | Event::TakenOver
             | Event::Temporary(_)
             | Event::Concluded(_)
+            | Event::ScaledDown(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {

@@ -290,7 +290,11 @@ impl Connection {
                 }
             }
             // MQTT issues no queries.
-            Event::Answer(..) | Event::Temporary(_) | Event::Concluded(_) | Event::Outgoing(_) => {}
+            Event::Answer(..)
+            | Event::Temporary(_)
+            | Event::Concluded(_)
+            | Event::ScaledDown(_)
+            | Event::Outgoing(_) => {}
         }
     }
 

@@ -332,6 +332,7 @@ impl Connection {
             | Event::TakenOver
             | Event::Temporary(_)
             | Event::Concluded(_)
+            | Event::ScaledDown(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
