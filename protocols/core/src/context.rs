@@ -98,14 +98,24 @@ pub(crate) fn send_packet(
     version: Version,
     out: &mut Outbound,
 ) -> usize {
-    let before = out.bytes.len();
-    let head = out.bytes.head();
+    write_packet(packet, channel, version, &mut out.bytes)
+}
+
+/// Like [`send_packet`], for a caller that has only the bytes of an [`Outbound`].
+pub(crate) fn write_packet(
+    packet: &Packet,
+    channel: i64,
+    version: Version,
+    out: &mut Segments,
+) -> usize {
+    let before = out.len();
+    let head = out.head();
     if let Some(Splice { at, body }) =
         packet.encode_around(channel, version, Segments::SHARED, head)
     {
         let behind = head.split_off(at);
-        out.bytes.payload(&body);
-        out.bytes.head().extend_from_slice(&behind);
+        out.payload(&body);
+        out.head().extend_from_slice(&behind);
     }
-    out.bytes.len() - before
+    out.len() - before
 }

@@ -19,6 +19,7 @@ use crate::codec::packet::topology::CheckForFailoverReply;
 use crate::codec::{Packet, Version, channel};
 use crate::connection::Connection;
 use crate::context::send_packet;
+use crate::greeting;
 use crate::refusal;
 use crate::session::Session;
 use crate::topology::Subscription;
@@ -40,6 +41,10 @@ impl Connection {
                     self.subscription = Subscription::Observer;
                     self.send_changes(&[], self.other_nodes(), out);
                 }
+            }
+            Packet::AddMetadata(metadata) if greeting::is_greeting(metadata) => {
+                let answer = greeting::packet(&self.node_id);
+                send_packet(&answer, channel::CONTROL, self.version, out);
             }
             Packet::SubscribeTopology(subscribe) => {
                 if let Some(version) = subscribe.client_version.0 {

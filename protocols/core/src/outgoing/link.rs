@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What all outgoing connections share: a [`Client`] behind the host's [`Connection`] interface.
+
+use std::fmt;
+
+use bytes::BytesMut;
+use hind_model::command::Command;
+use hind_model::event::Event;
+use hind_model::outgoing::{OutgoingId, Report};
+use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
+use hind_model::time::{Instant, Now};
+
+use crate::client::{Client, Incoming};
+
+/// The result of a step of a [`Job`]: an error ends the connection.
+pub(super) type Step = Result<(), Close>;
+
+/// What is specific to one kind of outgoing connection.
+pub(super) trait Job: Send + fmt::Debug {
+    /// Handles something that the other broker has sent.
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step;
+
+    /// Handles an event of this broker, other than [`Event::Stopping`].
+    fn event(&mut self, event: Event, cx: &mut Context<'_>) -> Step;
+
+    /// Follows each read, event and deadline: the place for work that is done once for a batch.
+    fn proceed(&mut self, _: &mut Context<'_>) -> Step {
+        Ok(())
+    }
+
+    /// When [`Job::proceed`] must be called at the latest.
+    fn deadline(&self) -> Option<Instant> {
+        None
+    }
+
+    /// The connection ends, for whatever reason. This is the last call.
+    fn end(&mut self, _: &mut Context<'_>) {}
+}
+
+/// The client, the time and the output buffers, as a [`Job`] needs them.
+pub(super) struct Context<'a> {
+    pub id: OutgoingId,
+    pub client: &'a mut Client,
+    pub now: Now,
+    pub out: &'a mut Outbound,
+}
+
+impl Context<'_> {
+    /// Reports to the node.
+    pub fn report(&mut self, report: Report) {
+        let command = Command::Outgoing(self.id, Box::new(report));
+        self.out.commands.push(command);
+    }
+}
+
+/// One outgoing connection. It keeps the time limits, and is silent once it has ended.
+#[derive(Debug)]
+pub(super) struct Link<J> {
+    id: OutgoingId,
+    client: Client,
+    job: J,
+    has_ended: bool,
+}
+
+impl<J: Job> Link<J> {
+    /// Reports [`Report::Opened`], and then lets `start` create the job.
+    pub fn open(
+        id: OutgoingId,
+        mut client: Client,
+        now: Now,
+        out: &mut Outbound,
+        start: impl FnOnce(&mut Context<'_>) -> J,
+    ) -> Self {
+        let mut cx = Context {
+            id,
+            client: &mut client,
+            now,
+            out,
+        };
+        cx.report(Report::Opened);
+        let job = start(&mut cx);
+        Self {
+            id,
+            client,
+            job,
+            has_ended: false,
+        }
+    }
+
+    fn step(
+        &mut self,
+        now: Now,
+        out: &mut Outbound,
+        act: impl FnOnce(&mut J, &mut Context<'_>) -> Step,
+    ) {
+        if self.has_ended {
+            return;
+        }
+        let mut cx = Context {
+            id: self.id,
+            client: &mut self.client,
+            now,
+            out,
+        };
+        let step = act(&mut self.job, &mut cx).and_then(|()| self.job.proceed(&mut cx));
+        if let Err(close) = step {
+            self.has_ended = true;
+            self.job.end(&mut cx);
+            out.close = Some(close);
+        }
+    }
+}
+
+/// Ends a connection for this reason.
+pub(super) fn failed(reason: impl fmt::Display) -> Close {
+    Close::Refused(reason.to_string())
+}
+
+impl<J: Job> Connection for Link<J> {
+    fn receive(
+        &mut self,
+        now: Now,
+        input: &mut BytesMut,
+        out: &mut Outbound,
+    ) -> Result<(), PeerViolation> {
+        self.step(now, out, |job, cx| {
+            while let Some(incoming) = cx.client.next(now.monotonic, input).map_err(failed)? {
+                job.incoming(incoming, cx)?;
+            }
+            Ok(())
+        });
+        if self.has_ended {
+            input.clear();
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
+        self.step(now, out, |job, cx| match event {
+            Event::Stopping => Err(Close::Orderly),
+            event => job.event(event, cx),
+        });
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        let client = self.client.deadline();
+        let deadline = self.job.deadline().map_or(client, |job| job.min(client));
+        (!self.has_ended).then_some(deadline)
+    }
+
+    fn expire(&mut self, now: Now, out: &mut Outbound) {
+        self.step(now, out, |_, cx| {
+            let expired = cx.client.expire(now.monotonic, &mut cx.out.bytes);
+            expired.map_err(failed)
+        });
+    }
+
+    fn paused(&self) -> bool {
+        false
+    }
+
+    fn disconnected(&mut self, now: Now, out: &mut Outbound) -> bool {
+        if !std::mem::replace(&mut self.has_ended, true) {
+            self.job.end(&mut Context {
+                id: self.id,
+                client: &mut self.client,
+                now,
+                out,
+            });
+        }
+        false
+    }
+}

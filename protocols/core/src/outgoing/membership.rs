@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A membership connection: logs in as a member of the cluster, announces this node and reports the topology.
+
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::outgoing::Report;
+use hind_model::protocol::Close;
+use hind_model::security::user::Credentials;
+use hind_model::topology::Topology;
+
+use super::link::{Context, Job, Step, failed};
+use crate::client::Incoming;
+use crate::cluster::{announcement, node_from_topology};
+
+/// The job of [`Task::Membership`](hind_model::outgoing::Task::Membership).
+#[derive(Debug)]
+pub(super) struct Membership {
+    reach: Arc<[(String, String)]>,
+    /// This node's topology, until it has been announced.
+    unannounced: Option<Arc<Topology>>,
+    is_member: bool,
+}
+
+impl Membership {
+    pub fn start(
+        credentials: &Credentials,
+        reach: Arc<[(String, String)]>,
+        cx: &mut Context<'_>,
+    ) -> Self {
+        let out = &mut cx.out.bytes;
+        cx.client.cluster_login(credentials, cx.now.monotonic, out);
+        Self {
+            reach,
+            unannounced: None,
+            is_member: false,
+        }
+    }
+}
+
+impl Job for Membership {
+    fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+        match incoming {
+            Incoming::Topology(update) => cx.report(Report::Topology(node_from_topology(*update))),
+            Incoming::ClusterLogin(true) => {
+                self.is_member = true;
+                let node_id = cx.client.hind_node_id().map(Arc::from);
+                let is_hind = node_id.is_some();
+                cx.report(Report::Established { node_id, is_hind });
+            }
+            Incoming::ClusterLogin(false) => {
+                let reason = "wrong cluster credentials";
+                cx.report(Report::LoginRefused(reason.to_owned()));
+                return Err(failed(reason));
+            }
+            Incoming::Disconnect(departure) => {
+                let scale_down_to = departure.scale_down_target().map(Arc::from);
+                cx.report(Report::Leaving { scale_down_to });
+                return Err(Close::Orderly);
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn event(&mut self, event: Event, _: &mut Context<'_>) -> Step {
+        if let Event::Topology(topology) = event {
+            self.unannounced = Some(topology);
+        }
+        Ok(())
+    }
+
+    fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
+        if self.is_member
+            && let Some(topology) = self.unannounced.take()
+            && let Some(packet) = announcement(&topology, &self.reach)
+        {
+            cx.client.send_to_cluster(&packet, &mut cx.out.bytes);
+        }
+        Ok(())
+    }
+}

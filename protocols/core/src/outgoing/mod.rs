@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The state machines of the connections that the broker makes to other brokers; see [`hind_model::outgoing`].
+//!
+//! Each is a `Job` on a [`Client`], and the host runs it like the machine of an accepted connection.
+
+mod link;
+mod membership;
+
+use std::sync::Arc;
+
+use hind_model::outgoing::{Dial, Task};
+use hind_model::protocol::{Connection, Outbound};
+use hind_model::time::Now;
+
+use crate::client::{Client, Role};
+use link::Link;
+use membership::Membership;
+
+/// The settings that all outgoing connections share.
+#[derive(Clone, Debug)]
+pub struct Options {
+    /// The parameters other than host and port of the connector that this node announces.
+    pub reach: Arc<[(String, String)]>,
+    /// The longest frame that is accepted from the other broker, in bytes.
+    pub frame_bytes_max: usize,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            reach: Arc::default(),
+            frame_bytes_max: 16 * 1024 * 1024,
+        }
+    }
+}
+
+/// The machine for a socket that has just connected. Its first bytes and commands are appended to `out`.
+///
+/// The machine reports every failure as [`Close::Refused`](hind_model::protocol::Close::Refused) with the reason.
+pub fn connection(
+    dial: Dial,
+    options: Options,
+    now: Now,
+    out: &mut Outbound,
+) -> Box<dyn Connection> {
+    let role = match &dial.task {
+        Task::Forward(forward) if forward.cluster.is_none() => Role::Broker,
+        _ => Role::Member,
+    };
+    let (timeouts, frame_bytes_max) = (dial.timeouts, options.frame_bytes_max);
+    let client = Client::connect(
+        role,
+        timeouts,
+        frame_bytes_max,
+        now.monotonic,
+        &mut out.bytes,
+    );
+    Box::new(Link::open(dial.id, client, now, out, |cx| {
+        Membership::start(&dial.credentials, options.reach, cx)
+    }))
+}
