@@ -10,6 +10,7 @@
 mod addresses;
 mod cluster_uris;
 mod export;
+mod incomplete;
 mod logins;
 mod names;
 mod permissions;
@@ -107,6 +108,7 @@ pub(crate) fn apply(
         names: &names,
     };
     cluster_uris::expand(&places, core, findings);
+    let mut positions = Vec::new();
     for properties in all {
         let written = core.child("system-property-prefix");
         let prefix = written.map_or(PREFIX.to_owned(), |written| written.text.clone());
@@ -130,8 +132,10 @@ pub(crate) fn apply(
             if let Err(misfit) = put {
                 report(&line.key, misfit, &line.position, findings);
             }
+            positions.push(line.position);
         }
     }
+    incomplete::remove(core, ROOT, vocabulary, &positions, findings);
 }
 
 /// Whether the key is one of [`CRITICAL`].

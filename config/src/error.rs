@@ -186,6 +186,13 @@ impl Findings {
         self.note(Level::Warn, &fault.position, &fault.element, text);
     }
 
+    /// Turns the errors after the first `earlier` into warnings, as [`Findings::tolerate`] reports them.
+    pub fn tolerate_since(&mut self, earlier: usize, consequence: &str) {
+        for fault in self.errors.split_off(earlier) {
+            self.tolerate(&fault, consequence);
+        }
+    }
+
     /// Whether an error concerns one of `words` or a misspelt one of them: what refers to such an element by name may
     /// only have lost it by that error, which is then the one to mend.
     pub fn concern(&self, words: &[&str]) -> bool {

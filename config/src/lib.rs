@@ -59,7 +59,7 @@ pub struct Rejected {
 
 /// Reads `file` and what it includes.
 ///
-/// `read` is given file names: `file` itself, and each place where the `href` of an `xi:include` may be. It can decode
+/// `read` is given file names: `file` itself, a `jgroups-file`, and each place where the `href` of an `xi:include` may be. It can decode
 /// the bytes with [`encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
 /// the environment. The variable `user.dir` is the working directory, where includes are sought first.
 ///
@@ -152,8 +152,18 @@ fn settings_and_findings(
         broker_properties::apply(&mut core, properties, vocabulary, variables, &mut findings);
         xml::normalize::values(&mut core, vocabulary, &mut findings);
         xml::check::core(&core, vocabulary, &mut findings);
+        // Artemis looks for such files on its class path, which has the folder of broker.xml.
+        let folder = file.rfind('/').map_or("", |slash| &file[..=slash]);
+        let mut read_beside = |name: &str| match name.starts_with('/') {
+            true => read(name),
+            false => read(&format!("{folder}{name}")),
+        };
+        let mut source = Source {
+            read: &mut read_beside,
+            variables,
+        };
         (
-            settings::read(&core, vocabulary, variables, &mut findings),
+            settings::read(&core, vocabulary, &mut source, &mut findings),
             core,
         )
     });

@@ -3,15 +3,17 @@
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
-use hind_model::settings::{Audit, DivertDeployment, Matches, MessageRbac};
+use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
 use hind_model::ha::cluster::Cluster;
 use hind_model::ha::policy::HaPolicy;
 
 use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};
+use crate::broker::bridges::BridgeContext;
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
+use crate::broker::discovery_groups::DiscoveryGroups;
 use crate::broker::jmx::Jmx;
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
 use crate::broker::lock_coordinators::{self, LockCoordinator};
@@ -22,14 +24,14 @@ use crate::broker::paging::{self, Limits};
 use crate::broker::plugins::BrokerPlugins;
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
-    address_settings, cluster_connections, diverts, ha_policy, lone_pair, metrics, network_check,
-    plugins,
+    address_settings, cluster_connections, diverts, forwarding, ha_policy, lone_pair, metrics,
+    network_check, plugins,
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
 use crate::vocabulary::Vocabulary;
-use crate::xml::Element;
 use crate::xml::reader::Reader;
+use crate::xml::{Element, Source};
 
 /// The typed configuration of a broker.
 ///
@@ -93,6 +95,8 @@ pub struct Settings {
     pub message_rbac: Option<MessageRbac>,
     /// How the broker's MBeans are named.
     pub jmx: Jmx,
+    /// The engine's cluster settings, without the part that `cluster` holds.
+    pub(crate) forwarding: ClusterSettings,
     pub(crate) plugins: BrokerPlugins,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
@@ -113,13 +117,14 @@ impl Settings {
     }
 }
 
-/// Takes everything out of `<core>`, which has been checked.
+/// Takes everything out of `<core>`, which has been checked. `source` reads the files beside broker.xml.
 pub(crate) fn read(
     core: &Element,
     vocabulary: &Vocabulary,
-    variables: &dyn Fn(&str) -> Option<String>,
+    source: &mut Source<'_>,
     findings: &mut Findings,
 ) -> Settings {
+    let variables = source.variables;
     let codec = Codec::read(core, variables, findings);
     let plugins = plugins::read(core, findings);
     metrics::check(core, findings);
@@ -134,7 +139,7 @@ pub(crate) fn read(
     let literal_match_markers = literal_match_markers(core, findings);
     patterns(core, wildcards, literal_match_markers, findings);
     let connectors = Connectors::read(core, vocabulary, &codec, findings);
-    let cluster = cluster(core, &connectors, &codec, findings);
+    let (cluster, forwarding) = cluster(core, &connectors, &codec, source, findings);
     let context = LockContext {
         codec: &codec,
         variables,
@@ -142,9 +147,6 @@ pub(crate) fn read(
     let ha_policy = ha_policy::read(core, &cluster, &connectors, context, findings);
     if !matches!(ha_policy, HaPolicy::PrimaryOnly) && !persistence_enabled {
         ha_policy::needs_persistence(core, findings);
-    }
-    if !ha_policy.uses_cluster() {
-        cluster_connections::warn_of_no_load_balancing(core, &cluster, findings);
     }
     let network_check = network_check::read(core, &ha_policy, findings);
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
@@ -180,6 +182,7 @@ pub(crate) fn read(
         management: core::management(core, findings),
         audit: Audit::default(),
         jmx: Jmx::read(core, findings),
+        forwarding,
         plugins,
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,
@@ -193,10 +196,12 @@ fn cluster(
     core: &Element,
     connectors: &Connectors,
     codec: &Codec,
+    source: &mut Source<'_>,
     findings: &mut Findings,
-) -> Cluster {
+) -> (Cluster, ClusterSettings) {
     let earlier = findings.errors.len();
-    let cluster = cluster_connections::read(core, connectors, codec, findings);
+    let groups = DiscoveryGroups::read(core, connectors, source, findings);
+    let cluster = cluster_connections::read(core, connectors, &groups, codec, findings);
     if core
         .all("ha-policy")
         .all(|it| it.child("replication").is_none())
@@ -211,7 +216,14 @@ fn cluster(
             }
         }
     }
-    cluster
+    let context = BridgeContext {
+        connectors,
+        groups: &groups,
+        codec,
+        cluster_user: cluster.user.as_ref(),
+    };
+    let forwarding = forwarding::read(core, context, findings);
+    (cluster, forwarding)
 }
 
 fn literal_match_markers(core: &Element, findings: &mut Findings) -> Option<(char, char)> {

@@ -120,10 +120,7 @@ fn notes(plan: &Plan<'_>) {
         .journal
         .journal_retention
         .is_some_and(|days| days > 0);
-    let policy = plan.ha_policy();
-    let balances = plan.is_clustered() && !policy.uses_cluster();
     let later = [
-        (balances, "message load balancing"),
         (retention, "journal retention"),
         (
             arguments.login.security_manager == LoginCheck::Basic,

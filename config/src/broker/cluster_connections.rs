@@ -3,56 +3,38 @@
 
 use hind_model::address::settings::Factor;
 use hind_model::ha::cluster::{
-    Cluster, ClusterConnection, ClusterUser, DiscoveryGroup, MessageLoadBalancing, Peers,
+    Cluster, ClusterConnection, ClusterUser, MessageLoadBalancing, Peers,
 };
 
 use crate::broker::connectors::Connectors;
+use crate::broker::discovery_groups::DiscoveryGroups;
 use crate::broker::udp_groups;
-use crate::error::{ConfigError, Findings, Level};
-use crate::nearest::nearest;
+use crate::error::{Findings, Level};
 use crate::security::secrets::Codec;
 use crate::value;
 use crate::xml::Element;
-use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 
 /// Artemis's published default credentials. Since 2.54 Artemis refuses them too.
-const DEFAULT_CREDENTIALS: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
+pub(crate) const DEFAULT_CREDENTIALS: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
 
 /// Reads the cluster settings.
 pub(crate) fn read(
     core: &Element,
     connectors: &Connectors,
+    groups: &DiscoveryGroups,
     codec: &Codec,
     findings: &mut Findings,
 ) -> Cluster {
-    let groups = udp_groups::discovery(core, findings);
     let named = udp_groups::named(core, "cluster-connections", "cluster-connection", findings);
     let connections = named
         .into_iter()
-        .filter_map(|(name, element)| connection(name, element, connectors, &groups, findings))
+        .filter_map(|(name, element)| connection(name, element, connectors, groups, findings))
         .collect();
     Cluster {
         user: user(core, codec, findings),
         connections,
         broadcast_groups: udp_groups::broadcast(core, connectors, findings),
-    }
-}
-
-/// Warns that messages are not load-balanced. A pair is not expected to balance them, so it gets no warning.
-pub(crate) fn warn_of_no_load_balancing(
-    core: &Element,
-    cluster: &Cluster,
-    findings: &mut Findings,
-) {
-    let balances = |it: &ClusterConnection| it.message_load_balancing != MessageLoadBalancing::Off;
-    if let Some(element) = core.child("cluster-connections")
-        && cluster.connections.iter().any(balances)
-    {
-        let text = "<message-load-balancing> is not supported yet: the nodes of a cluster discover each other, but messages stay on \
-         the node that received them, and clients see only that node in the topology";
-        let position = &element.position;
-        findings.note(Level::Warn, position, &element.name, text.to_owned());
     }
 }
 
@@ -89,7 +71,7 @@ fn connection(
     name: &str,
     element: &Element,
     connectors: &Connectors,
-    groups: &[(&str, Option<DiscoveryGroup>)],
+    groups: &DiscoveryGroups,
     findings: &mut Findings,
 ) -> Option<ClusterConnection> {
     // A missing one has been reported by the check.
@@ -179,11 +161,11 @@ fn peers(
     element: &Element,
     prefix: &str,
     connectors: &Connectors,
-    groups: &[(&str, Option<DiscoveryGroup>)],
+    groups: &DiscoveryGroups,
     findings: &mut Findings,
 ) -> Peers {
     if let Some(reference) = element.child("discovery-group-ref") {
-        return discovered(reference, prefix, groups, findings);
+        return groups.get(reference, prefix, findings);
     }
     let Some(listed) = element.child("static-connectors") else {
         return Peers::NONE;
@@ -195,28 +177,4 @@ fn peers(
         connectors,
         allow_direct_connections_only: reader.bool("allow-direct-connections-only", false),
     }
-}
-
-fn discovered(
-    reference: &Element,
-    prefix: &str,
-    groups: &[(&str, Option<DiscoveryGroup>)],
-    findings: &mut Findings,
-) -> Peers {
-    let mut reader = Reader::new(Some(reference), prefix, findings);
-    let wanted = reader.text("discovery-group-name", "");
-    if let Some((_, group)) = groups.iter().find(|(known, _)| *known == wanted) {
-        return group.clone().map_or(Peers::NONE, Peers::Discovered);
-    }
-    let name = reference.attribute("discovery-group-name");
-    let lost = findings.concern(&["discovery-groups", "discovery-group", "name"]);
-    if let Some(name) = name.filter(|_| !lost) {
-        let known = groups.iter().map(|(known, _)| *known);
-        let near = nearest(&wanted, known).map(str::to_owned);
-        let problem = format!("unknown discovery group {}", shown(&wanted));
-        let error = ConfigError::new(&name.position, &name.name, problem);
-        let expected = "the name of a <discovery-group>";
-        findings.error(error.expected(expected).nearest(near));
-    }
-    Peers::NONE
 }

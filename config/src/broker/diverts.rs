@@ -54,9 +54,26 @@ fn divert(element: &Element, name: &str, findings: &mut Findings) -> DivertDeplo
         findings.error(error);
         None
     });
-    let headers = headers(element, findings);
+    let headers = headers(element, "diverted", findings).unwrap_or_default();
     let mut reader = Reader::new(Some(element), prefix, findings);
     let forwarding = reader.text("forwarding-address", "");
+    let routing_name = reader.text("routing-name", "");
+    DivertDeployment {
+        name: name.into(),
+        address: reader.text("address", "").into(),
+        forwarding: addresses(&forwarding),
+        filter: filter.unwrap_or_default(),
+        exclusive: reader.bool("exclusive", false),
+        routing: routing(&mut reader, DivertRouting::Strip),
+        headers,
+        routing_name: Some(routing_name.as_str())
+            .filter(|name| !name.is_empty())
+            .map(Into::into),
+    }
+}
+
+/// The `routing-type` of a divert or a bridge.
+pub(crate) fn routing(reader: &mut Reader<'_>, default: DivertRouting) -> DivertRouting {
     let word = |routing: &DivertRouting| {
         let known = ROUTINGS.iter().find(|(_, known)| known == routing);
         known.map_or("", |(word, _)| word).to_owned()
@@ -65,19 +82,7 @@ fn divert(element: &Element, name: &str, findings: &mut Findings) -> DivertDeplo
         let known = ROUTINGS.iter().find(|(word, _)| *word == text);
         known.map(|(_, routing)| *routing)
     };
-    let routing_name = reader.text("routing-name", "");
-    DivertDeployment {
-        name: name.into(),
-        address: reader.text("address", "").into(),
-        forwarding: addresses(&forwarding),
-        filter: filter.unwrap_or_default(),
-        exclusive: reader.bool("exclusive", false),
-        routing: reader.value("routing-type", DivertRouting::Strip, parse, word),
-        headers,
-        routing_name: Some(routing_name.as_str())
-            .filter(|name| !name.is_empty())
-            .map(Into::into),
-    }
+    reader.value("routing-type", default, parse, word)
 }
 
 /// Addresses between commas.
@@ -89,16 +94,19 @@ fn addresses(text: &str) -> Vec<Arc<str>> {
         .collect()
 }
 
-/// What the transformer adds to each message; one that is not known here would have changed them in its own way.
-fn headers(element: &Element, findings: &mut Findings) -> Vec<(Arc<str>, Arc<str>)> {
+/// What the transformer, if there is one, adds to each message. Any other class is an error, as messages would be `moved` without its
+/// changes.
+pub(crate) fn headers(
+    element: &Element,
+    moved: &str,
+    findings: &mut Findings,
+) -> Option<Vec<(Arc<str>, Arc<str>)>> {
     let transformer = element.child("transformer");
     let named = transformer.and_then(|transformer| transformer.child("class-name"));
-    let Some(class) = named.or(element.child("transformer-class-name")) else {
-        return Vec::new();
-    };
+    let class = named.or(element.child("transformer-class-name"))?;
     if class.text != ADD_HEADERS {
         let problem = format!(
-            "the transformer {} is a Java class, which Hind cannot load; messages would be diverted unchanged",
+            "the transformer {} is a Java class, which Hind cannot load; messages would be {moved} unchanged",
             shown(&class.text)
         );
         let error = ConfigError::new(&class.text_position, &class.name, problem);
@@ -109,5 +117,5 @@ fn headers(element: &Element, findings: &mut Findings) -> Vec<(Arc<str>, Arc<str
         let (key, value) = (property.attribute("key")?, property.attribute("value")?);
         Some((key.value.as_str().into(), value.value.as_str().into()))
     };
-    properties.filter_map(pair).collect()
+    Some(properties.filter_map(pair).collect())
 }

@@ -102,7 +102,6 @@ impl Settings {
     fn shown(&self) -> BTreeMap<String, Json> {
         let (paths, journal) = (&self.paths, &self.journal);
         let connections = self.cluster.connections.iter();
-        let connections = connections.filter(|_| self.ha_policy.uses_cluster());
         let connections: Vec<&str> = connections.map(|it| it.name.as_str()).collect();
         let shown: [(&str, Json); 29] = [
             ("getBindingsDirectory", paths.bindings.as_str().into()),

@@ -4,10 +4,14 @@
 pub mod acceptors;
 pub(crate) mod address_settings;
 pub mod addresses;
+pub(crate) mod bridges;
 pub(crate) mod cluster_connections;
 pub(crate) mod connectors;
 pub mod core;
+pub(crate) mod discovery_groups;
 pub(crate) mod diverts;
+pub(crate) mod dns_groups;
+pub(crate) mod forwarding;
 pub(crate) mod ha_policy;
 pub(crate) mod jms;
 pub mod jmx;

@@ -60,7 +60,8 @@ impl Settings {
             cluster: hind_model::settings::ClusterSettings {
                 user: self.cluster.user.clone(),
                 connections: self.cluster.connections.clone(),
-                ..Default::default()
+                broadcast_groups: self.cluster.broadcast_groups.clone(),
+                ..self.forwarding.clone()
             },
             wildcard: self.wildcards,
             uuid_namespace: self.uuid_namespace.as_deref().map(Into::into),

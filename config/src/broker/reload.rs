@@ -7,9 +7,10 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-const RELOADABLE: [&str; 4] = [
+const RELOADABLE: [&str; 5] = [
     "address-settings",
     "addresses",
+    "bridges",
     "diverts",
     "security-settings",
 ];
@@ -42,6 +43,7 @@ impl Settings {
         let mut settings = self.clone();
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);
+        (settings.forwarding.bridges).clone_from(&anew.forwarding.bridges);
         settings.address_settings.clone_from(&anew.address_settings);
         settings.security.matches.clone_from(&anew.security.matches);
         if with_acceptors {

@@ -38,18 +38,12 @@ pub(crate) fn broadcast(
     groups
 }
 
-/// The discovery groups by name, in the order of the file. An unusable one has been reported and is `None`.
-pub(crate) fn discovery<'a>(
-    core: &'a Element,
+/// A discovery group; `None` after an error.
+pub(crate) fn discovered(
+    name: &str,
+    element: &Element,
     findings: &mut Findings,
-) -> Vec<(&'a str, Option<DiscoveryGroup>)> {
-    named(core, "discovery-groups", "discovery-group", findings)
-        .into_iter()
-        .map(|(name, element)| (name, discovered(name, element, findings)))
-        .collect()
-}
-
-fn discovered(name: &str, element: &Element, findings: &mut Findings) -> Option<DiscoveryGroup> {
+) -> Option<DiscoveryGroup> {
     let prefix = format!("discovery-groups[{name}]/");
     let udp = udp(element, &prefix, findings)?;
     let mut reader = Reader::new(Some(element), prefix, findings);

@@ -28,10 +28,11 @@ impl Names {
     /// The property that leads to `path` from an element of type `of`: the reverse of [`Names::target`].
     pub fn property(&self, of: &str, path: &str) -> String {
         /// The names with an abbreviation, and those that are preferred to the table's.
-        const SPELLED: [&str; 8] = [
+        const SPELLED: [&str; 9] = [
             "addressSettings",
             "connectionTTL",
             "connectionTTLOverride",
+            "HA",
             "IDCacheSize",
             "networkCheckNIC",
             "pageMaxConcurrentIO",

@@ -20,6 +20,17 @@ pub(crate) fn core(core: &Element, vocabulary: &Vocabulary, findings: &mut Findi
     .element(core, ROOT, Treatment::Applied, None);
 }
 
+/// The errors of one element whose type is `of`.
+pub(crate) fn faults(element: &Element, of: &str, vocabulary: &Vocabulary) -> Vec<ConfigError> {
+    let mut findings = Findings::default();
+    let mut check = Check {
+        vocabulary,
+        findings: &mut findings,
+    };
+    check.element(element, of, Treatment::Applied, None);
+    findings.errors
+}
+
 /// How the enclosing element is treated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Treatment {

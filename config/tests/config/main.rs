@@ -6,6 +6,7 @@ mod damaged_small_files;
 mod differential;
 mod diverts;
 mod edit;
+mod forwarding;
 mod limits;
 mod lock_coordinators;
 mod mutations;

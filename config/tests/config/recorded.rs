@@ -144,15 +144,10 @@ fn limits_of_memory_are_read_and_act() {
 }
 
 #[test]
-fn an_unsupported_setting_warns_at_its_line() {
-    assert_eq!(
-        warnings(&started("clustered")),
-        [(196, "cluster-connections")]
-    );
-    assert_eq!(
-        warnings(&started("static-cluster")),
-        [(178, "cluster-connections")]
-    );
+fn a_created_cluster_has_no_warning() {
+    for name in ["clustered", "static-cluster"] {
+        assert_eq!(warnings(&started(name)), [], "{name}");
+    }
 }
 
 #[test]

@@ -86,9 +86,10 @@ fn a_fault_inside_core_names_its_line_and_its_consequence() {
             "are not all different",
         ),
         (
-            "<ha-policy><shared-store><backup><scale-down/></backup></shared-store></ha-policy>"
+            "<ha-policy><shared-store><backup><scale-down><connectors><connector-ref>c</connector-ref></connectors>\
+             </scale-down></backup></shared-store></ha-policy>"
                 .into(),
-            "the backup serves the messages itself",
+            "scale-down does not use it",
         ),
     ];
     for (inside, expected) in table {

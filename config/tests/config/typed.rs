@@ -424,11 +424,9 @@ fn a_setting_without_effect_is_noted_with_its_line() {
         ["Info broker.xml:3: useEpoll has no meaning without a JVM"]
     );
     assert_eq!(
-        notes(
-            "<bridges><bridge name=\"b\"><queue-name>q</queue-name></bridge></bridges>\n<thread-pool-max-size>9</thread-pool-max-size>"
-        ),
+        notes("<federations/>\n<thread-pool-max-size>9</thread-pool-max-size>"),
         [
-            "Warn broker.xml:3: <bridges> is not supported yet and has no effect",
+            "Warn broker.xml:3: <federations> is not supported yet and has no effect",
             "Info broker.xml:4: <thread-pool-max-size> has no meaning without a JVM",
         ]
     );
@@ -455,7 +453,7 @@ fn only_a_metrics_plugin_that_is_not_replaced_by_the_web_server_is_warned_of() {
 }
 
 #[test]
-fn unsupported_elements_are_still_validated() {
+fn nested_elements_are_validated() {
     assert_eq!(
         errors("<bridges><bridge name=\"b\"><queue-nam>q</queue-nam></bridge></bridges>"),
         ["broker.xml:3:27: unknown element <queue-nam>: did you mean <queue-name>?",]

@@ -118,10 +118,6 @@ impl<'a> Plan<'a> {
         })
     }
 
-    pub fn is_clustered(&self) -> bool {
-        is_clustered(self.arguments)
-    }
-
     pub fn ha_policy(&self) -> HaPolicy {
         let cluster = &self.arguments.cluster;
         let backup = cluster.backup || cluster.slave;

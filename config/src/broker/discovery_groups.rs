@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `<discovery-groups>` of either kind, and references to them by name.
+
+use hind_model::ha::cluster::Peers;
+
+use crate::broker::connectors::Connectors;
+use crate::broker::{dns_groups, udp_groups};
+use crate::error::{ConfigError, Findings};
+use crate::nearest::nearest;
+use crate::xml::check::shown;
+use crate::xml::reader::Reader;
+use crate::xml::{Element, Source};
+
+/// The port of a Core acceptor that names none.
+const DEFAULT_PORT: u16 = 61_616;
+
+/// The discovery groups of one file, for the elements that refer to them.
+#[derive(Debug)]
+pub(crate) struct DiscoveryGroups {
+    /// By name, in the order of the file. An unusable one has been reported and is `None`.
+    all: Vec<(String, Option<Peers>)>,
+}
+
+impl DiscoveryGroups {
+    pub fn read(
+        core: &Element,
+        connectors: &Connectors,
+        source: &mut Source<'_>,
+        findings: &mut Findings,
+    ) -> Self {
+        let named = udp_groups::named(core, "discovery-groups", "discovery-group", findings);
+        let group = |(name, element): (&str, &Element)| {
+            let peers = if dns_groups::is_one(element) {
+                let port = cluster_port(core, name, connectors).unwrap_or(DEFAULT_PORT);
+                dns_groups::read(name, element, port, source, findings).map(Peers::Resolved)
+            } else {
+                udp_groups::discovered(name, element, findings).map(Peers::Discovered)
+            };
+            (name.to_owned(), peers)
+        };
+        Self {
+            all: named.into_iter().map(group).collect(),
+        }
+    }
+
+    /// The usable groups.
+    pub fn usable(&self) -> Vec<Peers> {
+        self.all.iter().filter_map(|(_, it)| it.clone()).collect()
+    }
+
+    /// The group that a `<discovery-group-ref>` names; if there is none, that is an error.
+    pub fn get(&self, reference: &Element, prefix: &str, findings: &mut Findings) -> Peers {
+        let mut reader = Reader::new(Some(reference), prefix, findings);
+        let wanted = reader.text("discovery-group-name", "");
+        if let Some((_, group)) = self.all.iter().find(|(known, _)| *known == wanted) {
+            return group.clone().unwrap_or(Peers::NONE);
+        }
+        let name = reference.attribute("discovery-group-name");
+        let lost = findings.concern(&["discovery-groups", "discovery-group", "name"]);
+        if let Some(name) = name.filter(|_| !lost) {
+            let known = self.all.iter().map(|(known, _)| known.as_str());
+            let near = nearest(&wanted, known).map(str::to_owned);
+            let problem = format!("unknown discovery group {}", shown(&wanted));
+            let error = ConfigError::new(&name.position, &name.name, problem);
+            let expected = "the name of a <discovery-group>";
+            findings.error(error.expected(expected).nearest(near));
+        }
+        Peers::NONE
+    }
+
+    /// The connectors in the child `list` of `element` or, without any, the group that it refers to.
+    pub fn or_listed(
+        &self,
+        element: &Element,
+        (prefix, list): (&str, &str),
+        connectors: &Connectors,
+        findings: &mut Findings,
+    ) -> Peers {
+        let listed = element.child(list).filter(|it| !it.children.is_empty());
+        match (listed, element.child("discovery-group-ref")) {
+            (Some(listed), _) => Peers::Static {
+                connectors: connectors.refs(listed, &format!("{prefix}{list}/"), findings),
+                allow_direct_connections_only: false,
+            },
+            (None, Some(reference)) => self.get(reference, prefix, findings),
+            (None, None) => Peers::NONE,
+        }
+    }
+}
+
+/// The port of this broker's own connector in the cluster connection that uses the group, or else in the first one.
+fn cluster_port(core: &Element, group: &str, connectors: &Connectors) -> Option<u16> {
+    let connections = || {
+        let lists = core.all("cluster-connections");
+        lists.flat_map(|all| all.all("cluster-connection"))
+    };
+    let uses_group = |connection: &&Element| {
+        let reference = connection.child("discovery-group-ref");
+        let name = reference.and_then(|it| it.attribute("discovery-group-name"));
+        name.is_some_and(|name| name.value == group)
+    };
+    let connection = connections().find(uses_group).or(connections().next())?;
+    let own = &connection.child("connector-ref")?.text;
+    let mut usable = connectors.usable().iter();
+    usable.find(|it| it.name == *own).map(|it| it.port)
+}
