@@ -98,7 +98,6 @@ impl Broker {
         let (stop, stopping) = mpsc::unbounded_channel();
         let peers = Arc::clone(&context.peers);
         let cluster = options.cluster.clone();
-        let dialer = options.dialer.clone();
         let clock = context.clock;
         let kept = (Arc::clone(&disks), store.clone());
         if let Some(period) = options.refresh_period {
@@ -128,10 +127,10 @@ impl Broker {
             end_sender.send_replace(Some(ending));
         });
         peers.start(&turn);
-        if let Some(cluster) = &cluster {
-            cluster::start(cluster, dialer, &turn);
-        }
         turn.submit(Input::Start);
+        if let Some(cluster) = &cluster {
+            cluster::join(cluster, peers.broadcast_name(), &turn);
+        }
         if let Some(store) = &store {
             let turn = Arc::clone(&turn);
             let watched = store.monitor(clock, move |event| turn.submit(Input::Store(event)));

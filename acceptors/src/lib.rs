@@ -23,6 +23,7 @@ pub mod http;
 pub mod logging;
 pub mod network_check;
 pub mod options;
+mod outgoing;
 pub mod peer;
 pub mod recovery;
 pub mod runtime;

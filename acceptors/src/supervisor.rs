@@ -37,6 +37,9 @@ use crate::logging::lines::{self, Announcer};
 use crate::logging::pair_lines;
 use crate::network_check;
 use crate::options::{AcceptorOptions, BrokerOptions};
+use crate::outgoing::Outgoing;
+use crate::outgoing::searches::Searches;
+use crate::startup::assembly;
 use crate::startup::disks::Disks;
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::supervisor::markers::Marker;
@@ -68,6 +71,8 @@ pub struct Supervisor {
     acceptors: Acceptors,
     coordinators: Coordinators,
     connections: TaskTracker,
+    outgoing: Outgoing,
+    searches: Searches,
     announcer: Announcer,
     watchdog: Watchdog,
     pub(crate) monitor: Arc<BrokerMonitor>,
@@ -115,6 +120,8 @@ impl Supervisor {
                 .map(|arbiter| ArbiterClient::open(arbiter, &options.dialer, &context.turn)),
             acceptors: Acceptors::new(acceptors, &context, &connections),
             coordinators: Coordinators::default(),
+            outgoing: Outgoing::new(&context, assembly::outgoing(&options)),
+            searches: Searches::default(),
             announcer: Announcer {
                 name: options.name.clone(),
                 version: options.version.clone(),
@@ -234,6 +241,7 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
             DeferredEffect::Door(HostCommand::Close) => {
                 self.context.serves.send_replace(false);
+                self.outgoing.stop_serving();
                 self.acceptors.close().await;
                 self.acceptors.disconnect_after(self.options.stop_grace);
                 self.monitor.set_stopping();
@@ -254,7 +262,10 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
                 self.coordinators.want(&name, wanted)
             }
-            DeferredEffect::Door(HostCommand::Outgoing(_)) => {}
+            DeferredEffect::Door(HostCommand::Outgoing(request)) => self.outgoing.request(request),
+            DeferredEffect::Door(HostCommand::Discover(searches)) => {
+                self.searches.replace(searches, &self.context)
+            }
             DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
             DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {

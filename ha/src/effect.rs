@@ -12,6 +12,7 @@ use hind_model::outgoing;
 use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
+use crate::members::Search;
 use crate::pair::HaEvent;
 use crate::peer::PeerRequest;
 use crate::shared_store::StoreRequest;
@@ -61,6 +62,8 @@ pub enum HostCommand {
     Manage(Ticket, HostRequest),
     /// Make or end a connection to another broker.
     Outgoing(outgoing::Request),
+    /// Watch these discovery groups, and no others.
+    Discover(Vec<Search>),
     /// Restart: drop the node when the disk has completed its requests, and start a new one.
     Again,
     /// The node has nothing left to do: end the process with success (`true`) or failure.

@@ -9,6 +9,7 @@ use hind_engine::management::host::{HostAnswer, HostState};
 use hind_engine::settings::reload::Reloadable;
 use hind_engine::storage::request::Completion;
 use hind_model::command::Command;
+use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing::OutgoingId;
 use hind_model::time::Instant;
@@ -45,7 +46,9 @@ pub enum Input {
     Voters(Option<(Vec<String>, usize)>),
     /// A topology update about a node of the cluster.
     Member(Member),
-    /// A link to the cluster's broker at this address has opened (`true`) or closed.
+    /// Join a cluster through these connections. A node whose settings have cluster connections ignores it.
+    Join(Box<ClusterUser>, Vec<ClusterConnection>),
+    /// A link that the host keeps by itself to the cluster's broker at this address has opened (`true`) or closed.
     Reached(Arc<str>, bool),
     /// An outgoing connection has ended or could not be made, for this reason. It follows the connection's `Disconnected`.
     OutgoingEnded(OutgoingId, String),

@@ -1,18 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The other nodes of the cluster, by the latest topology update about each.
+//! The other nodes of the cluster, by the latest topology update about each, and this node's links to them.
+
+mod event;
+mod links;
+mod membership;
+mod plan;
+mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_model::topology::{Member, Topology};
+use hind_model::topology::Member;
 
-use crate::effect::Effects;
-use crate::node::Node;
+pub use event::ClusterEvent;
+pub(crate) use membership::Membership;
+pub use search::Search;
 
 /// The limit on nodes, far above the size of any cluster.
 const MEMBERS_MAX: usize = 1_000;
 
-/// The other nodes of the cluster by node id, and the addresses to which a link is open.
+/// The other nodes of the cluster by node id, and the addresses to which the host reports a link of its own.
 ///
 /// *Invariant*: an update that is not newer than the known one changes nothing, even for a node that has left, because
 /// members repeat each other's updates.
@@ -26,6 +33,9 @@ impl Members {
     /// Applies an update, and returns whether it was new. A backup's update about itself keeps the active broker's
     /// address.
     pub fn update(&mut self, mut update: Member) -> bool {
+        if self.nodes.len() >= MEMBERS_MAX {
+            self.nodes.retain(|_, known| !has_left(known));
+        }
         let known = self.nodes.get(&update.node_id);
         let is_old = known.is_some_and(|known| known.event >= update.event);
         if is_old || known.is_none() && self.nodes.len() >= MEMBERS_MAX {
@@ -35,6 +45,10 @@ impl Members {
             && update.active.is_none()
             && update.backup.is_some()
         {
+            // A passive broker that has lost its peer names only the peer.
+            if update.backup == known.active {
+                update.backup.clone_from(&known.backup);
+            }
             update.active.clone_from(&known.active);
         }
         self.nodes.insert(Arc::clone(&update.node_id), update);
@@ -43,8 +57,7 @@ impl Members {
 
     /// The nodes that have not left.
     pub fn present(&self) -> Arc<[Member]> {
-        let is_there = |it: &&Member| it.active.is_some() || it.backup.is_some();
-        let members = self.nodes.values().filter(is_there).cloned();
+        let members = self.nodes.values().filter(|it| !has_left(it)).cloned();
         let is_reached = |it: &Member| {
             let active = it.active.as_ref();
             active.is_some_and(|active| self.reached.contains(active))
@@ -55,60 +68,23 @@ impl Members {
         });
         members.collect()
     }
+
+    /// The latest update about a node, which may say that it has left.
+    fn get(&self, node_id: &str) -> Option<&Member> {
+        self.nodes.get(node_id)
+    }
+
+    /// Returns whether that is a change.
+    fn set_reached(&mut self, address: Arc<str>, is_reached: bool) -> bool {
+        match is_reached {
+            true => self.reached.insert(address),
+            false => self.reached.remove(&address),
+        }
+    }
 }
 
-impl Node {
-    /// A topology update about a node has arrived.
-    pub(crate) fn on_member(&mut self, member: Member, effects: &mut Effects) {
-        let own = self.identity.as_ref().map(|it| it.node_id.to_string());
-        if own.as_deref() == Some(&*member.node_id) || !self.members.update(member) {
-            return;
-        }
-        if effects.topology.is_none() {
-            effects.topology = self.engine.topology().cloned();
-        }
-    }
-
-    /// A link to a broker of the cluster has opened or closed.
-    pub(crate) fn on_reachability(
-        &mut self,
-        address: Arc<str>,
-        is_there: bool,
-        effects: &mut Effects,
-    ) {
-        let has_changed = match is_there {
-            true => self.members.reached.insert(address),
-            false => self.members.reached.remove(&address),
-        };
-        if has_changed && effects.topology.is_none() {
-            effects.topology = self.engine.topology().cloned();
-        }
-    }
-
-    /// Announces a node without a peer to the cluster when it begins to serve.
-    pub(crate) fn announce_standalone(&mut self, epoch: u64, effects: &mut Effects) {
-        let is_alone = self.replication.is_none() && self.store.is_none();
-        let address = self.settings.address.as_ref().filter(|_| is_alone);
-        if let (Some(address), Some(identity)) = (address, &self.identity) {
-            effects.topology = Some(Topology {
-                node_id: identity.node_id.to_string().into(),
-                event: Topology::event(epoch, true, 0),
-                active: Some(Arc::clone(address)),
-                is_here: true,
-                ..Topology::default()
-            });
-        }
-    }
-
-    /// Adds the cluster's members to a topology update of this turn, and passes it to the engine.
-    pub(crate) fn publish_topology(&mut self, effects: &mut Effects) {
-        if let Some(topology) = &mut effects.topology {
-            let scale_down = self.settings.engine.cluster.scale_down.as_ref();
-            topology.scale_down_group = scale_down.and_then(|it| it.group_name.clone());
-            topology.members = self.members.present();
-            self.engine.set_topology(topology);
-        }
-    }
+fn has_left(member: &Member) -> bool {
+    member.active.is_none() && member.backup.is_none()
 }
 
 #[cfg(test)]

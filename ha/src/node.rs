@@ -11,6 +11,7 @@ use hind_engine::storage::{Branch, LateTail, Manifest, Position, Storage};
 use hind_engine::work;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
+use hind_model::outgoing::OutgoingId;
 use hind_model::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
@@ -18,7 +19,7 @@ use crate::effect::{Effects, HostCommand};
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
-use crate::members::Members;
+use crate::members::Membership;
 use crate::node_request;
 use crate::pair::{Pair, Progress, Role};
 use crate::query::Queries;
@@ -54,8 +55,8 @@ pub struct Node {
     pub(crate) replication: Option<Replication>,
     /// Set for a broker with a shared store.
     pub(crate) store: Option<Store>,
-    /// The other nodes of its cluster.
-    pub(crate) members: Members,
+    /// The other nodes of its cluster, and its links to them.
+    pub(crate) membership: Membership,
     /// Late tails that the disk is copying, in order.
     pub(crate) late_tails: VecDeque<LateTail>,
     pub(crate) startup: Startup,
@@ -94,7 +95,7 @@ impl Node {
                 )
             }),
             store: settings.store.clone().map(Store::new),
-            members: Members::default(),
+            membership: Membership::new(&settings),
             late_tails: VecDeque::new(),
             startup: Startup::default(),
             checkpoint: Checkpoint::default(),
@@ -153,6 +154,7 @@ impl Node {
             self.finish(now, effects);
         }
         self.end_queries();
+        self.advance_links(now.monotonic, effects);
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
     }
@@ -190,12 +192,22 @@ impl Node {
             Input::Voters(voters) => {
                 self.decide(now, effects, |pair, view| pair.propose(voters, view));
             }
-            Input::Member(member) => self.on_member(member, effects),
+            Input::Member(member) => self.on_member(member, now.monotonic, effects),
+            Input::Join(user, connections) => self.join(&user, &connections, effects),
             Input::Query(request) => self.queries.waiting.push_back(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
             Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
-            Input::OutgoingEnded(..) | Input::Discovered(..) => {}
+            Input::Discovered(group, address, is_there) => {
+                self.membership.discovered(&group, &address, is_there);
+            }
+            Input::Client(_, commands) if Membership::is_sender(&commands) => {
+                self.on_link_commands(commands, now.monotonic, effects);
+            }
+            Input::OutgoingEnded(OutgoingId::Node(number), reason) => {
+                self.on_link_end(number, reason, now.monotonic, effects);
+            }
+            Input::OutgoingEnded(..) => {}
             Input::Connected(_)
             | Input::Introduced(..)
             | Input::Rejected(..)
@@ -277,6 +289,7 @@ impl Node {
             (!self.queries.waiting.is_empty()).then_some(now.monotonic),
             pair,
             repair,
+            self.membership.deadline(),
             self.checkpoint.due,
             self.scrub.due,
         ];
@@ -364,6 +377,7 @@ impl Node {
             "`Input::Start` comes once"
         );
         self.queries.since = now.wall;
+        self.update_searches(effects);
         if self.store.is_some() {
             self.await_lock(effects);
         } else if self.settings.journal.persistence {
@@ -405,6 +419,7 @@ impl Node {
             | Input::Arbiter(..)
             | Input::Voters(_)
             | Input::Member(_)
+            | Input::Join(..)
             | Input::Lock(..)
             | Input::HostState(_)
             | Input::Query(_)

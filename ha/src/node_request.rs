@@ -16,7 +16,9 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
         NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
-        NodeRequest::Report(..) => {}
+        NodeRequest::Report(number, report) => {
+            node.on_link_report(number, *report, now.monotonic, effects)
+        }
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {
                 store.enable_failover_on_shutdown();
@@ -28,6 +30,6 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
                 store.set_failover_on_shutdown(fails_over);
             }
         }
-        NodeRequest::Meet(member) => node.on_member(member, effects),
+        NodeRequest::Meet(member) => node.on_announcement(member, now.monotonic, effects),
     }
 }

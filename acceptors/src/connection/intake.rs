@@ -71,15 +71,17 @@ impl Connection {
     }
 
     fn may_read(&mut self, cx: &Context<'_>) -> bool {
+        if self.machine.paused() || self.registration.mailbox.is_throttled() {
+            return false;
+        }
         let context = &self.registration.context;
-        !self.outbox.is_full()
-            && !self.permits.exhausted()
-            && !self.machine.paused()
-            && !self.registration.mailbox.is_throttled()
-            && context
-                .backlog
-                .poll_open(cx, &mut self.backlog_asked)
-                .is_ready()
+        self.is_dialled
+            || !self.outbox.is_full()
+                && !self.permits.exhausted()
+                && context
+                    .backlog
+                    .poll_open(cx, &mut self.backlog_asked)
+                    .is_ready()
     }
 
     /// Lets the machine read what is in the worker's buffer; what it leaves becomes the connection's own.
@@ -97,7 +99,8 @@ impl Connection {
 
     /// Lets the machine read on in what it left unread before.
     pub(super) fn feed(&mut self, now: Now) -> Result<(), End> {
-        if self.input.is_empty() || self.machine.paused() || self.permits.exhausted() {
+        let is_exhausted = self.permits.exhausted() && !self.is_dialled;
+        if self.input.is_empty() || self.machine.paused() || is_exhausted {
             return Ok(());
         }
         let mut input = std::mem::take(&mut self.input);

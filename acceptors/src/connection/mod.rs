@@ -9,6 +9,7 @@ mod admission;
 mod alarm;
 mod coalescing;
 mod context;
+mod dialled;
 mod drain;
 mod intake;
 pub mod permits;
@@ -91,7 +92,7 @@ pub enum End {
 /// *Invariants*: the node is notified exactly once of the connection's beginning and once of its end; commands reach it in
 /// the machine's order; above the outbox's high-water mark neither events are taken nor bytes read; with [`Permits::MAX`]
 /// replies outstanding, many commands deferred or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
-/// within the bounds of `drain.rs`.
+/// within the bounds of `drain.rs`. `dialled.rs` has the exceptions for an outgoing connection.
 #[derive(Debug)]
 pub struct Connection {
     wire: Wire,
@@ -101,6 +102,8 @@ pub struct Connection {
     admission: Admission,
     /// The protocol sets no time limit for the first login.
     may_stay_anonymous: bool,
+    /// This broker has made the connection; see `dialled.rs`.
+    is_dialled: bool,
     events: VecDeque<Event>,
     /// The beginning of a frame whose end has not come yet, and what the machine has left unread.
     input: BytesMut,
@@ -181,6 +184,7 @@ impl Connection {
             entrance,
             admission: Admission::AwaitingCredentials,
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
+            is_dialled: false,
             events: VecDeque::new(),
             input: read,
             outbox: Outbox::default(),

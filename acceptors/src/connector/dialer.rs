@@ -3,11 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hind_model::topology::host_and_port;
-use hind_tls::Client;
+use hind_tls::{Client, Options};
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::connector::resolver::Resolver;
@@ -18,12 +20,23 @@ use crate::socket::Socket;
 #[derive(Clone, Debug, Default)]
 pub struct Dialer(Arc<Connectors>);
 
+/// A connector's parameters other than host and port.
+type Parameters = [(String, String)];
+
+/// The most sets of parameters whose TLS client is remembered.
+const PARAMETER_SETS_MAX: usize = 256;
+
 #[derive(Debug, Default)]
 struct Connectors {
     /// The TLS client of each connector, by address (`host:port`); `None` for plain TCP.
     named: BTreeMap<String, Option<Client>>,
     /// The TLS client of the broker's own connector, used for addresses that no connector names.
     own: Option<Client>,
+    /// The TLS client for each set of parameters that has been used, so that it also applies to the backup of a bridge's
+    /// target. Passwords in parameters may be masked, and only the configuration can read those.
+    by_parameters: Mutex<BTreeMap<Vec<(String, String)>, Client>>,
+    /// Where the key stores of a connector that was added after the start are looked for.
+    folder: Mutex<PathBuf>,
     /// The addresses whose failed handshake has been logged.
     refused: Mutex<BTreeSet<String>>,
     resolver: Resolver,
@@ -43,9 +56,16 @@ impl Dialer {
         Self(Arc::new(Connectors {
             named,
             own,
-            refused: Mutex::default(),
             resolver,
+            ..Connectors::default()
         }))
+    }
+
+    /// Sets the folder of broker.xml.
+    #[must_use]
+    pub(crate) fn in_folder(self, folder: &Path) -> Self {
+        *self.0.folder.lock() = folder.to_owned();
+        self
     }
 
     /// Whether any connector has TLS.
@@ -63,10 +83,66 @@ impl Dialer {
     /// # Errors
     /// The name does not resolve, no address accepts, or the handshake fails. A failed handshake is logged once for each address.
     pub async fn connect(&self, address: &str) -> io::Result<Socket> {
+        let client = self.0.named.get(address).unwrap_or(&self.0.own);
         let socket = self.0.resolver.connect(address).await?;
+        self.secure(socket, address, client.as_ref()).await
+    }
+
+    /// Connects to a broker of the cluster. Unless its connector is configured, it is taken to have TLS if this broker's own
+    /// connector or `parameters` have.
+    pub(crate) async fn connect_member(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+    ) -> io::Result<Socket> {
+        match self.0.named.contains_key(address) || self.0.own.is_some() {
+            true => self.connect(address).await,
+            false => self.connect_with(address, parameters).await,
+        }
+    }
+
+    /// Connects with TLS exactly if `parameters` enable it.
+    pub(crate) async fn connect_with(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+    ) -> io::Result<Socket> {
+        let enabled = parameters.iter().rfind(|(name, _)| name == "sslEnabled");
+        let client = match enabled.is_some_and(|(_, value)| value == "true") {
+            true => Some(self.client(address, parameters).await?),
+            false => None,
+        };
+        let socket = self.0.resolver.connect(address).await?;
+        self.secure(socket, address, client.as_ref()).await
+    }
+
+    /// The TLS client for these parameters, which are those of the connector for `address` if there is one.
+    async fn client(&self, address: &str, parameters: &Parameters) -> io::Result<Client> {
+        if let Some(client) = self.0.by_parameters.lock().get(parameters) {
+            return Ok(client.clone());
+        }
+        let client = match self.0.named.get(address) {
+            Some(Some(client)) => client.clone(),
+            _ => {
+                let (parameters, folder) = (parameters.to_vec(), self.0.folder.lock().clone());
+                tokio::task::spawn_blocking(move || open(&parameters, &folder)).await??
+            }
+        };
+        let mut known = self.0.by_parameters.lock();
+        if known.len() < PARAMETER_SETS_MAX {
+            known.insert(parameters.to_vec(), client.clone());
+        }
+        Ok(client)
+    }
+
+    async fn secure(
+        &self,
+        socket: TcpStream,
+        address: &str,
+        client: Option<&Client>,
+    ) -> io::Result<Socket> {
         socket.set_nodelay(true)?;
-        let named = self.0.named.get(address);
-        let Some(client) = named.unwrap_or(&self.0.own) else {
+        let Some(client) = client else {
             return Ok(Socket::Plain(socket));
         };
         let host = host_and_port(address).map_or(address, |(host, _)| host);
@@ -92,4 +168,12 @@ impl Dialer {
             }
         }
     }
+}
+
+fn open(parameters: &Parameters, folder: &Path) -> io::Result<Client> {
+    let pairs = parameters.iter().map(|(name, value)| (&**name, &**value));
+    let options = Options::connector().parse(pairs);
+    let options = options
+        .map_err(|bad| io::Error::other(format!("invalid connector parameter {}", bad.key)))?;
+    Client::open(&options, folder).map_err(|error| io::Error::other(error.to_string()))
 }

@@ -28,7 +28,9 @@ const SLOW: Duration = Duration::from_millis(500);
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// The time over which connection attempts to the addresses of one name are started.
 const ATTEMPT_SPREAD: Duration = Duration::from_millis(200);
-const ADDRESSES_MAX: usize = 16;
+/// The most addresses of a name that are tried for one connection, and that are kept for discovery.
+const CANDIDATES_MAX: usize = 16;
+const ADDRESSES_MAX: usize = 1_000;
 const NAMES_MAX: usize = 1024;
 
 type Lookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
@@ -107,6 +109,14 @@ impl Resolver {
         self.known(address)
     }
 
+    /// All addresses of a name that stands for many brokers, after the lookup that is due or running.
+    pub async fn resolve_all(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        if let Some(mut name) = self.refresh(address) {
+            drop(name.wait_for(|name| name.running_since.is_none()).await);
+        }
+        self.all_known(address)
+    }
+
     /// Waits until `enough` of `addresses` are resolved, the other lookups have failed, or [`FIRST_WAIT`] has passed.
     pub async fn resolve_some(&self, addresses: &[String], enough: usize) {
         let unknown: Vec<_> = addresses.iter().filter(|it| !self.prefetch(it)).collect();
@@ -171,6 +181,12 @@ impl Resolver {
     }
 
     fn known(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
+        let mut addresses = self.all_known(address)?;
+        addresses.truncate(CANDIDATES_MAX);
+        Ok(addresses)
+    }
+
+    fn all_known(&self, address: &str) -> io::Result<Vec<SocketAddr>> {
         let Some((host, port)) = host_and_port(address) else {
             let problem = format!("{address:?} is not of the form host:port");
             return Err(io::Error::new(io::ErrorKind::InvalidInput, problem));

@@ -2,8 +2,9 @@
 //! The appenders of the log, the catalogue of messages, and the lines for the node's events.
 
 pub mod catalogue;
+pub(crate) mod cluster_lines;
 pub mod escape;
-pub(crate) mod integrity_lines;
+mod integrity_lines;
 pub mod limit_lines;
 pub mod line;
 pub mod lines;

@@ -7,7 +7,7 @@ use hind_ha::pair::HaEvent;
 
 use super::catalogue::pair;
 use super::line::Line;
-use super::{integrity_lines, network_check_lines};
+use super::{cluster_lines, integrity_lines, network_check_lines};
 
 /// The lines for an event of a pair.
 pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
@@ -17,6 +17,7 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
         HaEvent::Follows => info("Replication started: synchronizing with the active server"),
         HaEvent::InSync => return synchronized(node_id),
         HaEvent::Integrity(event) => integrity_lines::line(event),
+        HaEvent::Cluster(event) => cluster_lines::line(event),
         HaEvent::Level(level) => format_level(*level),
         HaEvent::ReplicaLost { orderly } => replica_lost(*orderly),
         HaEvent::ServesAlone { epoch } => serving_alone(*epoch),

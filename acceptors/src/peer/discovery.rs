@@ -16,11 +16,18 @@ use tokio::net::UdpSocket;
 use tokio::sync::Notify;
 
 use crate::logging::catalogue::peers;
+use crate::system::entropy;
 
 /// The pause before a retry after a socket error.
 const PAUSE: Duration = Duration::from_secs(5);
 /// No datagram is longer.
 const DATAGRAM_MAX: usize = 65_536;
+
+/// A new name for a broker's announcements, by which it tells its own from those of others.
+pub(super) fn broadcast_name() -> String {
+    // A node without randomness does not start at all.
+    format!("{:032x}", entropy::node_seed().unwrap_or_default())
+}
 
 /// Announces this broker periodically, and at once when `newcomer` is notified. `me` is unique to this run.
 pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {

@@ -8,6 +8,7 @@ mod link;
 mod network_check;
 pub mod options;
 mod probe;
+mod resolved;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_config::broker::network_check::NetworkCheck;
+use hind_ha::identity::BrokerId;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
 use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent};
@@ -31,8 +33,8 @@ use crate::peer::options::PeerOptions;
 use crate::runtime::peer_queue::{Check, PeerQueue};
 use crate::runtime::turn::Turn;
 use crate::socket::Socket;
-use crate::system::entropy;
 use probe::Prober;
+use resolved::Resolved;
 
 /// The time limit for a peer's greeting, for a connection attempt, and for the last output of a closed link.
 const TIMEOUT: Duration = Duration::from_millis(500);
@@ -51,6 +53,8 @@ pub struct Peers {
     /// The brokers that announced themselves most recently. They know of this one by now.
     recent_names: Mutex<VecDeque<String>>,
     newcomer: Arc<Notify>,
+    broadcast_name: OnceLock<String>,
+    resolved: Resolved,
     turn: OnceLock<Weak<Turn>>,
     /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
@@ -70,6 +74,11 @@ impl Peers {
     /// How this broker reaches others.
     pub(crate) fn dialer(&self) -> &Dialer {
         &self.dialer
+    }
+
+    /// The name in this broker's announcements, which is unique to this run.
+    pub(crate) fn broadcast_name(&self) -> &str {
+        self.broadcast_name.get_or_init(discovery::broadcast_name)
     }
 
     /// The queue that takes the node's requests for these links.
@@ -98,8 +107,7 @@ impl Peers {
         let Some(options) = &self.options else {
             return;
         };
-        // A node without randomness does not start at all.
-        let me = format!("{:032x}", entropy::node_seed().unwrap_or_default());
+        let me = self.broadcast_name().to_owned();
         for group in &options.announce {
             let newcomer = Arc::clone(&self.newcomer);
             tokio::spawn(discovery::announce(group.clone(), me.clone(), newcomer));
@@ -146,6 +154,7 @@ impl Peers {
 
     /// Resolves, while the link is up, the addresses that a failover will need.
     fn prepare_for_loss(&self, link: LinkId, hello: &Hello) {
+        self.resolved.introduced(link, hello);
         self.prober.announced(link, &hello.address);
         for voter in &hello.electorate.seats {
             self.dialer.resolver().prefetch(voter);
@@ -175,6 +184,10 @@ impl Peers {
             // This broker belongs to no replicated pair.
             return;
         };
+        let remote = socket.tcp().peer_addr();
+        if remote.is_ok_and(|remote| self.resolved.claim_own(remote)) {
+            return;
+        }
         let welcome = options.greeting == greeting;
         if !welcome && self.quota.admits("", "cluster", 1).is_some() {
             peers::PEER_CREDENTIALS_WRONG.log(format!(
@@ -201,8 +214,12 @@ impl Peers {
         }
     }
 
-    /// Runs an authenticated link until it ends.
-    async fn serve(self: Arc<Self>, socket: Socket, read: BytesMut) {
+    /// Runs an authenticated link until it ends. Returns the id and the address of the other broker, if it has sent them.
+    async fn serve(
+        self: Arc<Self>,
+        socket: Socket,
+        read: BytesMut,
+    ) -> Option<(BrokerId, Arc<str>)> {
         let id = LinkId(self.next.fetch_add(1, Ordering::Relaxed) + 1);
         let queue = self.queue.open(id);
         if let Ok(remote) = socket.tcp().peer_addr() {
@@ -225,6 +242,7 @@ impl Peers {
             }
             self.notify(id, PeerEvent::Lost(loss));
         }
+        self.resolved.closed(id)
     }
 
     fn notify(&self, link: LinkId, event: PeerEvent) {

@@ -169,6 +169,18 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     Ok(Box::new(Node::new(node, seed)))
 }
 
+/// The options of the protocol machines of outgoing connections.
+pub(crate) fn outgoing(options: &BrokerOptions) -> hind_core::outgoing::Options {
+    let reach = options
+        .cluster
+        .as_ref()
+        .map(|it| it.reach.as_slice().into());
+    hind_core::outgoing::Options {
+        reach: reach.unwrap_or_default(),
+        ..Default::default()
+    }
+}
+
 /// Makes `authenticator` check the logins on all acceptors that name this security domain.
 pub fn set_domain_authenticator(
     options: &mut BrokerOptions,

@@ -245,7 +245,7 @@ pub fn dialer(settings: &Settings, folder: &Path) -> Result<Dialer, BadParameter
         named.insert(link.address.clone(), client);
     }
     let own = own_connector(settings).and_then(|own| named.get(&address(own)).cloned());
-    Ok(Dialer::new(named, own.flatten()))
+    Ok(Dialer::new(named, own.flatten()).in_folder(folder))
 }
 
 /// The connector by which others reach this broker.

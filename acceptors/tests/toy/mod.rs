@@ -192,6 +192,7 @@ impl ToyNode {
             | Input::Arbiter(..)
             | Input::Voters(_)
             | Input::Member(_)
+            | Input::Join(..)
             | Input::Lock(..)
             | Input::Managed(..)
             | Input::OutgoingEnded(..)

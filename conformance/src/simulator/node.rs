@@ -446,6 +446,7 @@ impl Process {
                 HostCommand::Close
                 | HostCommand::Start(_)
                 | HostCommand::Stop(_)
+                | HostCommand::Discover(_)
                 | HostCommand::Lock(..)
                 | HostCommand::Outgoing(_)
                 | HostCommand::Manage(..) => {}

@@ -7,6 +7,7 @@ use hind_engine::merge::MergeCounts;
 use hind_engine::storage::{Branch, Level, Position};
 
 use crate::integrity::Integrity;
+use crate::members::ClusterEvent;
 
 /// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -119,4 +120,6 @@ pub enum HaEvent {
     PrimaryReturns,
     /// A broker was refused as the peer, for this reason.
     Refused(&'static str),
+    /// An event about another node of the cluster.
+    Cluster(ClusterEvent),
 }

@@ -28,4 +28,8 @@ subject! {
     LINK_FAILED = HIND5105, Warn,
         meaning: "The replication connection ended with an error other than a close or reset. The brokers reconnect.",
         action: "Check the network, and any proxy between the brokers.";
+    MEMBER_UNREACHABLE = HIND5106, Warn,
+        meaning: "A node of the cluster has been unreachable for 10 s. Messages for it wait in its store-and-forward queue. \
+            The broker retries, and repeats this warning every 10 minutes.",
+        action: "Start the node, or check the network and the connector that its cluster connection names.";
 }

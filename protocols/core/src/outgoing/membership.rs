@@ -7,7 +7,7 @@ use hind_model::event::Event;
 use hind_model::outgoing::Report;
 use hind_model::protocol::Close;
 use hind_model::security::user::Credentials;
-use hind_model::topology::Topology;
+use hind_model::topology::{Member, Topology};
 
 use super::link::{Context, Job, Step, failed};
 use crate::client::Incoming;
@@ -19,6 +19,10 @@ pub(super) struct Membership {
     reach: Arc<[(String, String)]>,
     /// This node's topology, until it has been announced.
     unannounced: Option<Arc<Topology>>,
+    /// The event number of the last announcement.
+    announced: Option<i64>,
+    /// The other broker's update about its own node, until it has accepted the login.
+    other: Option<Member>,
     is_member: bool,
 }
 
@@ -33,6 +37,8 @@ impl Membership {
         Self {
             reach,
             unannounced: None,
+            announced: None,
+            other: None,
             is_member: false,
         }
     }
@@ -41,12 +47,23 @@ impl Membership {
 impl Job for Membership {
     fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
         match incoming {
-            Incoming::Topology(update) => cx.report(Report::Topology(node_from_topology(*update))),
+            // Reported before the login too: a passive broker names the active one, and closes.
+            Incoming::Topology(update) => {
+                let node = node_from_topology(*update);
+                if !self.is_member && cx.client.hind_node_id() == Some(&*node.node_id) {
+                    self.other = Some(node.clone());
+                }
+                cx.report(Report::Topology(node));
+            }
             Incoming::ClusterLogin(true) => {
                 self.is_member = true;
                 let node_id = cx.client.hind_node_id().map(Arc::from);
                 let is_hind = node_id.is_some();
                 cx.report(Report::Established { node_id, is_hind });
+                // Only now can the node tell that this update is first-hand.
+                if let Some(node) = self.other.take() {
+                    cx.report(Report::Topology(node));
+                }
             }
             Incoming::ClusterLogin(false) => {
                 let reason = "wrong cluster credentials";
@@ -73,8 +90,10 @@ impl Job for Membership {
     fn proceed(&mut self, cx: &mut Context<'_>) -> Step {
         if self.is_member
             && let Some(topology) = self.unannounced.take()
+            && self.announced != Some(topology.event)
             && let Some(packet) = announcement(&topology, &self.reach)
         {
+            self.announced = Some(topology.event);
             cx.client.send_to_cluster(&packet, &mut cx.out.bytes);
         }
         Ok(())

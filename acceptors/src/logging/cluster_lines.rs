@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The log lines about the members of the cluster.
+
+use hind_ha::members::ClusterEvent;
+
+use super::catalogue::peers;
+use super::line::Line;
+
+pub(super) fn line(event: &ClusterEvent) -> Line {
+    match event {
+        ClusterEvent::Established(address) => {
+            Line::server_info(format!("Cluster connection to {address} is established"))
+        }
+        ClusterEvent::LoginRefused(address) => peers::CREDENTIALS_REFUSED.line(format!(
+            "The broker at {address} refused the cluster connection: wrong cluster credentials. Set the same \
+             cluster-user and cluster-password on both brokers."
+        )),
+        ClusterEvent::Unreachable {
+            address,
+            node_id: Some(node_id),
+            reason,
+        } => peers::MEMBER_UNREACHABLE.line(format!(
+            "Cannot reach the cluster node {node_id} at {address}: {reason}. Messages for it wait here while this broker \
+             retries; check that the node runs, and the network to it."
+        )),
+        ClusterEvent::Unreachable {
+            address,
+            node_id: None,
+            reason,
+        } => Line::server_info(format!(
+            "Cluster connection to {address} is not established yet: {reason}. Retrying."
+        )),
+        ClusterEvent::Left(node_id) => {
+            Line::server_info(format!("Node {node_id} has left the cluster"))
+        }
+    }
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The log events about the members of the cluster.
+
+use std::sync::Arc;
+
+use crate::effect::Effects;
+use crate::pair::HaEvent;
+
+/// A log event about a member of the cluster, or about the link to one.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ClusterEvent {
+    /// The broker at this address has accepted this one as a member.
+    Established(Arc<str>),
+    /// The broker at this address has refused the cluster credentials.
+    LoginRefused(Arc<str>),
+    /// An address has been unreachable for a while.
+    Unreachable {
+        /// The address (`host:port`).
+        address: Arc<str>,
+        /// The member whose active broker was last announced there, if any.
+        node_id: Option<Arc<str>>,
+        /// Why the last attempt failed.
+        reason: String,
+    },
+    /// The node with this id has left the cluster.
+    Left(Arc<str>),
+}
+
+impl ClusterEvent {
+    pub(super) fn log(self, effects: &mut Effects) {
+        effects.turnings.push(HaEvent::Cluster(self));
+    }
+}

@@ -1,0 +1,333 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A node's part in its cluster: applies what links and members report, and publishes the topology.
+
+use std::sync::Arc;
+
+use hind_model::command::Command;
+use hind_model::ha::cluster::{ClusterConnection, ClusterUser, Peers};
+use hind_model::ha::policy::{Arbiter, HaPolicy};
+use hind_model::outgoing::{OutgoingId, Report};
+use hind_model::security::user::Credentials;
+use hind_model::time::Instant;
+use hind_model::topology::{Member, Topology};
+
+use super::links::{Links, Remote};
+use super::plan::Plan;
+use super::search::{Search, searches};
+use super::{ClusterEvent, Members, has_left};
+use crate::activation::stage::Stage;
+use crate::effect::{Effects, HostCommand};
+use crate::node::{Node, Settings};
+
+/// The members that a node knows, and its links to them.
+#[derive(Debug, Default)]
+pub(crate) struct Membership {
+    members: Members,
+    links: Links,
+    /// How each cluster connection finds other brokers.
+    peers: Vec<Peers>,
+    /// What the host was last asked to watch.
+    searches: Vec<Search>,
+}
+
+impl Membership {
+    pub fn new(settings: &Settings) -> Self {
+        let mut membership = Self::default();
+        let cluster = &settings.engine.cluster;
+        if let Some(user) = &cluster.user {
+            membership.join(user, &cluster.connections, &settings.policy);
+        }
+        membership
+    }
+
+    /// Whether these are commands of a membership link. They bypass the engine, which may defer commands, so that they
+    /// cannot be overtaken by the end of their link.
+    pub fn is_sender(commands: &[Command]) -> bool {
+        matches!(
+            commands.first(),
+            Some(Command::Outgoing(OutgoingId::Node(_), _))
+        )
+    }
+
+    /// Adopts cluster connections, unless it has some.
+    fn join(&mut self, user: &ClusterUser, all: &[ClusterConnection], policy: &HaPolicy) {
+        if self.links.is_configured() {
+            return;
+        }
+        // Of several witnesses, any may also be a broker.
+        let witness = match policy {
+            HaPolicy::Replication(pair) => match &pair.arbiter {
+                Arbiter::Witnesses(all) if all.len() == 1 => all.first(),
+                _ => None,
+            },
+            _ => None,
+        };
+        let credentials = Credentials {
+            user: Some(user.name.clone()),
+            password: Some(user.password.clone()),
+        };
+        let plans = all.iter().map(|it| Plan::new(it, witness));
+        self.links = Links::new(credentials, plans.collect());
+        self.peers = all.iter().map(|it| it.peers.clone()).collect();
+    }
+
+    /// When a link is dialled next.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.links.deadline()
+    }
+
+    /// A discovery group has found or lost an address.
+    pub fn discovered(&mut self, group: &str, address: &Arc<str>, is_there: bool) {
+        self.links.discovered(group, address, is_there);
+    }
+
+    /// Removes the members that `is_gone` selects.
+    fn remove(&mut self, is_gone: impl Fn(&Member) -> bool, effects: &mut Effects) {
+        for member in self.members.present().iter().filter(|it| is_gone(it)) {
+            self.members.update(Member {
+                event: member.event.saturating_add(1),
+                active: None,
+                backup: None,
+                ..member.clone()
+            });
+            ClusterEvent::Left(Arc::clone(&member.node_id)).log(effects);
+        }
+    }
+}
+
+impl Node {
+    /// The host has cluster connections for a node whose settings may have none.
+    pub(crate) fn join(
+        &mut self,
+        user: &ClusterUser,
+        all: &[ClusterConnection],
+        effects: &mut Effects,
+    ) {
+        self.membership.join(user, all, &self.settings.policy);
+        self.update_searches(effects);
+    }
+
+    /// The machine of a link has sent commands, which are all reports.
+    pub(crate) fn on_link_commands(
+        &mut self,
+        commands: Vec<Command>,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        for command in commands {
+            if let Command::Outgoing(OutgoingId::Node(number), report) = command {
+                self.on_link_report(number, *report, now, effects);
+            }
+        }
+    }
+
+    /// Another broker has passed on a topology update about a node.
+    pub(crate) fn on_member(&mut self, member: Member, now: Instant, effects: &mut Effects) {
+        // Another member's view that a node has left does not count against an open link to it.
+        let known = self.membership.members.get(&member.node_id);
+        let is_reached = known.is_some_and(|known| self.membership.links.reaches(known));
+        if self.is_own(&member) || has_left(&member) && is_reached {
+            return;
+        }
+        let active = member.active.clone();
+        if self.membership.members.update(member) {
+            if let Some(active) = active {
+                self.membership.links.hasten(&active, now);
+            }
+            self.republish(effects);
+        }
+    }
+
+    /// A node has announced itself. That brings it back, even if it was wrongly taken to have left.
+    pub(crate) fn on_announcement(
+        &mut self,
+        mut member: Member,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let known = self.membership.members.get(&member.node_id);
+        if let Some(left) = known.filter(|it| has_left(it) && member.active.is_some()) {
+            member.event = member.event.max(left.event.saturating_add(1));
+        }
+        self.on_member(member, now, effects);
+    }
+
+    /// The host reports that a link of its own to a broker of the cluster has opened or closed.
+    pub(crate) fn on_reachability(
+        &mut self,
+        address: Arc<str>,
+        is_there: bool,
+        effects: &mut Effects,
+    ) {
+        if self.membership.members.set_reached(address, is_there) {
+            self.republish(effects);
+        }
+    }
+
+    /// The machine of the link with this number has sent a report.
+    pub(crate) fn on_link_report(
+        &mut self,
+        number: u64,
+        report: Report,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let remote = self.membership.links.remote(number);
+        match report {
+            Report::Established { node_id, .. } => self.on_link_open(number, node_id, effects),
+            Report::Topology(member) if self.is_own(&member) => {
+                // The other broker takes this node to have left.
+                if has_left(&member) && remote.is_some() {
+                    self.membership.links.renew(number, now, effects);
+                    self.republish(effects);
+                }
+            }
+            Report::Topology(member) => match remote.and_then(|it| it.node_id) {
+                Some(sender) if sender == member.node_id => {
+                    self.on_announcement(member, now, effects)
+                }
+                _ => self.on_member(member, now, effects),
+            },
+            Report::Leaving { scale_down_to } => {
+                // A node with a backup stays, unless it has given its messages away.
+                let is_final = |it: &Member| it.backup.is_none() || scale_down_to.is_some();
+                let is_gone = |it: &Member| {
+                    remote.as_ref().is_some_and(|remote| remote.is(it)) && is_final(it)
+                };
+                self.membership.remove(is_gone, effects);
+                self.republish(effects);
+            }
+            Report::LoginRefused(_) => self.membership.links.refused(number, effects),
+            _ => {}
+        }
+    }
+
+    fn on_link_open(&mut self, number: u64, node_id: Option<Arc<str>>, effects: &mut Effects) {
+        let membership = &mut self.membership;
+        membership.links.established(number, node_id);
+        let (Some(remote), Some(topology)) =
+            (membership.links.remote(number), self.engine.topology())
+        else {
+            return;
+        };
+        if !membership.links.is_alias(&remote, topology) {
+            ClusterEvent::Established(Arc::clone(&remote.address)).log(effects);
+        }
+        membership.remove(|member| is_replaced(member, &remote), effects);
+        self.republish(effects);
+    }
+
+    /// The link with this number has ended, or could not be made.
+    pub(crate) fn on_link_end(
+        &mut self,
+        number: u64,
+        reason: String,
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        let membership = &mut self.membership;
+        let was_open = membership.links.remote(number).is_some();
+        let members = self.engine.topology().map_or(&[][..], |it| &it.members);
+        let given_up = membership
+            .links
+            .ended((number, reason), members, now, effects);
+        if let Some(remote) = &given_up {
+            let members = membership.members.present();
+            let unreached = members
+                .iter()
+                .find(|it| remote.is(it) && !membership.links.reaches(it));
+            membership.remove(|it| Some(it) == unreached, effects);
+        }
+        if was_open || given_up.is_some() {
+            self.republish(effects);
+        }
+    }
+
+    /// Dials and hangs up links, at the end of a turn.
+    pub(crate) fn advance_links(&mut self, now: Instant, effects: &mut Effects) {
+        if self.membership.links.is_configured() {
+            let is_serving = matches!(self.activation, Stage::Serving);
+            let topology = self.engine.topology().filter(|it| is_serving && it.is_here);
+            self.membership.links.advance(topology, now, effects);
+        }
+    }
+
+    /// Asks the host to watch the discovery groups that are in use, if they have changed.
+    pub(crate) fn update_searches(&mut self, effects: &mut Effects) {
+        let cluster = &self.settings.engine.cluster;
+        let bridges = cluster.bridges.iter().map(|it| &it.peers);
+        let scale_down = cluster.scale_down.iter().map(|it| &it.peers);
+        let of_pair = match &self.settings.policy {
+            HaPolicy::Replication(pair) => {
+                let is_named = |it: &&ClusterConnection| {
+                    pair.cluster_name
+                        .as_ref()
+                        .is_none_or(|name| *name == it.name)
+                };
+                cluster.connections.iter().find(is_named)
+            }
+            _ => None,
+        };
+        let all = self
+            .membership
+            .peers
+            .iter()
+            .chain(bridges)
+            .chain(scale_down);
+        let searches = searches(all, of_pair.map(|it| &it.peers));
+        if searches != self.membership.searches {
+            self.membership.searches.clone_from(&searches);
+            effects.doors.push(HostCommand::Discover(searches));
+        }
+    }
+
+    /// Announces a node without a peer to the cluster when it begins to serve.
+    pub(crate) fn announce_standalone(&mut self, epoch: u64, effects: &mut Effects) {
+        let is_alone = self.replication.is_none() && self.store.is_none();
+        let address = self.settings.address.as_ref().filter(|_| is_alone);
+        if let (Some(address), Some(identity)) = (address, &self.identity) {
+            effects.topology = Some(Topology {
+                node_id: identity.node_id.to_string().into(),
+                event: Topology::event(epoch, true, 0),
+                active: Some(Arc::clone(address)),
+                is_here: true,
+                ..Topology::default()
+            });
+        }
+    }
+
+    /// Adds the cluster's members to a topology update of this turn, and passes it to the engine.
+    pub(crate) fn publish_topology(&mut self, effects: &mut Effects) {
+        let Some(topology) = &mut effects.topology else {
+            return;
+        };
+        let Membership { members, links, .. } = &mut self.membership;
+        let present = members.present();
+        let present = present.iter().map(|member| Member {
+            is_reached: member.is_reached || links.reaches(member),
+            ..member.clone()
+        });
+        topology.members = present.collect();
+        let scale_down = self.settings.engine.cluster.scale_down.as_ref();
+        topology.scale_down_group = scale_down.and_then(|it| it.group_name.clone());
+        links.reconsider();
+        self.engine.set_topology(topology);
+    }
+
+    /// The members have changed: makes this turn publish the topology.
+    fn republish(&self, effects: &mut Effects) {
+        if effects.topology.is_none() {
+            effects.topology = self.engine.topology().cloned();
+        }
+    }
+
+    fn is_own(&self, member: &Member) -> bool {
+        let identity = self.identity.as_ref();
+        identity.is_some_and(|it| it.node_id.to_string() == *member.node_id)
+    }
+}
+
+/// Whether another node answers at the only address of `member`, as after a start with an empty data directory.
+fn is_replaced(member: &Member, remote: &Remote) -> bool {
+    member.active.as_ref() == Some(&remote.address) && member.backup.is_none() && !remote.is(member)
+}
