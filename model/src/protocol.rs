@@ -3,6 +3,7 @@
 
 mod conversion;
 mod download;
+mod embedding;
 pub mod options;
 mod text;
 mod upload;
@@ -22,6 +23,7 @@ use crate::time::{Instant, Now};
 
 pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder, ZlibError};
 pub use download::Download;
+pub use embedding::{Changes, EmbeddedReader, Embedding};
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 pub use upload::UploadWindow;
 

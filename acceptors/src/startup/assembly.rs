@@ -387,6 +387,7 @@ fn core(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
         .as_ref()
         .map(login_modules::cluster_credentials);
     options.reach = pairing::reach(settings).into();
+    options.embedding = Some(hind_amqp::embedding());
     options.connection_ttl_override = settings.periods.connection_ttl_override;
     options.transaction_timeout = settings.periods.transaction_timeout;
     let options = Arc::new(options);

@@ -38,6 +38,14 @@ pub const LAST_VALUE: &str = "_AMQ_LVQ_NAME";
 pub const ROUTING_TYPE: &str = "_AMQ_ROUTING_TYPE";
 /// The only queues that the message is routed to: their ids, eight big-endian bytes each.
 pub const ROUTE_TO: &str = "_AMQ_ROUTE_TO";
+/// Those of the queues in [`ROUTE_TO`] on which the message's transaction acknowledges it, in the same form.
+pub const ACKNOWLEDGE_ON: &str = "_AMQ_ACK_ROUTE_TO";
+/// Like [`ROUTE_TO`], with the ids of a third node's queues. A node that scales down sets it.
+pub const SCALE_DOWN_TO: &str = "_AMQ_SCALEDOWN_TO";
+/// The id by which the target of a bridge recognises a message that is sent again (bytes).
+pub const BRIDGE_DUPLICATE_ID: &str = "_AMQ_BRIDGE_DUP";
+/// One of the queues that a forwarded message names is anycast (null). Only Hind nodes send it to each other.
+pub const ROUTED_ANYCAST: &str = "_AMQ_ROUTE_TO_ANYCAST";
 /// The user the broker validated.
 pub const VALIDATED_USER: &str = "_AMQ_VALIDATED_USER";
 /// When the broker took the message, ms since 1970.
@@ -88,6 +96,15 @@ pub const ANNOTATION: &str = "JMS_AMQP_MA_";
 pub const ANNOTATION_SELECTED: &str = "m.";
 /// The connection's client id, for `no-local`.
 pub const CONNECTION_CLIENT_ID: &str = "__AMQ_CID";
+
+/// Whether a property directs a message from one broker to the next. Consumers never see those.
+#[inline]
+pub fn is_forwarding_header(name: &[u8]) -> bool {
+    name.starts_with(b"_AMQ_")
+        && [ROUTE_TO, ACKNOWLEDGE_ON, SCALE_DOWN_TO, BRIDGE_DUPLICATE_ID]
+            .iter()
+            .any(|start| name.starts_with(start.as_bytes()))
+}
 
 /// One property value, borrowed from the encoded block.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -234,6 +251,42 @@ impl Properties {
         Iter(Cursor::new(&self.0))
     }
 
+    /// Whether `wanted` accepts the name of any property.
+    #[inline]
+    pub fn has_name(&self, wanted: impl Fn(&[u8]) -> bool) -> bool {
+        self.entries().any(|(name, _)| wanted(name))
+    }
+
+    /// These properties except the [forwarding headers](is_forwarding_header). Nothing is copied if those come first.
+    #[must_use]
+    pub fn without_forwarding_headers(&self) -> Self {
+        let leading = self
+            .entries()
+            .take_while(|(name, _)| is_forwarding_header(name));
+        let rest = Self(
+            self.0
+                .slice(leading.map(|(_, it)| it.len()).sum::<usize>()..),
+        );
+        if !rest.has_name(is_forwarding_header) {
+            return rest;
+        }
+        let mut builder = PropertiesBuilder::with_capacity(rest.0.len());
+        builder.extend(&rest, |name| !is_forwarding_header(name));
+        builder.finish()
+    }
+
+    /// The name and the whole encoding of each property.
+    #[inline]
+    fn entries(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        let mut cursor = Cursor::new(&self.0);
+        std::iter::from_fn(move || {
+            let from = cursor.rest();
+            let name = read_key(&mut cursor)?;
+            skip_value(&mut cursor).ok()?;
+            Some((name, &from[..from.len() - cursor.left()]))
+        })
+    }
+
     /// A builder that starts with these properties, except those named.
     pub fn without(&self, names: &[&str]) -> PropertiesBuilder {
         let mut builder = PropertiesBuilder::default();
@@ -282,6 +335,13 @@ impl PropertiesBuilder {
         out.put_slice(key.as_bytes());
         core::Value::from(value).put(out, |text, out| put_block(text.as_bytes(), out));
         true
+    }
+
+    /// Appends the properties whose names `wanted` accepts, without decoding them.
+    pub fn extend(&mut self, from: &Properties, wanted: impl Fn(&[u8]) -> bool) {
+        for (_, encoded) in from.entries().filter(|(name, _)| wanted(name)) {
+            self.0.put_slice(encoded);
+        }
     }
 
     /// The finished block, exactly as large as it needs to be.
@@ -341,6 +401,23 @@ mod tests {
             Properties::decode(properties.encoded().clone()),
             Some(properties)
         );
+    }
+
+    #[test]
+    fn forwarding_headers_are_removed_wherever_they_stand() {
+        let of = |names: &[&str]| {
+            let mut builder = PropertiesBuilder::default();
+            for name in names {
+                builder.push(name, Value::Text(name));
+            }
+            builder.finish()
+        };
+        let kept = of(&["a", ROUTING_TYPE]);
+        let leading = of(&[BRIDGE_DUPLICATE_ID, ROUTED_ANYCAST, "a", ROUTING_TYPE]);
+        let mixed = of(&[SCALE_DOWN_TO, "a", "_AMQ_ROUTE_TOsf.c", ROUTING_TYPE]);
+        assert_eq!(leading.without_forwarding_headers(), kept);
+        assert_eq!(mixed.without_forwarding_headers(), kept);
+        assert!(mixed.has_name(is_forwarding_header) && !kept.has_name(is_forwarding_header));
     }
 
     #[test]

@@ -46,7 +46,7 @@ impl Remainder<'_> {
 /// Appends a message up to the content of its body.
 pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) -> Remainder<'a> {
     let message = &*delivery.message;
-    header(delivery, now, out);
+    header(message, delivery.attempts, now, out);
     match &message.original {
         Some(original) => {
             annotations(message, original, out);
@@ -77,15 +77,15 @@ pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
     (head.len() + rest.len()) as u64 + in_file
 }
 
-fn header(delivery: &Delivery, now: Now, out: &mut BytesMut) {
-    let message = &*delivery.message;
+/// Appends the header, unless all of its fields have their defaults.
+pub(crate) fn header(message: &Message, attempts: u32, now: Now, out: &mut BytesMut) {
     let left = message.expiration.saturating_sub(now.wall).max(1);
     let header = Header {
         durable: message.durable,
         priority: (message.priority != 4).then_some(message.priority),
         ttl: (message.expiration > 0).then(|| u32::try_from(left).unwrap_or(u32::MAX)),
         first_acquirer: false,
-        delivery_count: (delivery.attempts > 0).then_some(delivery.attempts),
+        delivery_count: (attempts > 0).then_some(attempts),
     };
     let is_default = !header.durable
         && header.priority.is_none()
@@ -111,7 +111,7 @@ fn header(delivery: &Delivery, now: Now, out: &mut BytesMut) {
 }
 
 /// Appends the sender's annotations and those that the broker has added.
-fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
+pub(crate) fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
     if message.properties.is_empty() {
         return out.extend_from_slice(original.annotations());
     }
@@ -149,7 +149,7 @@ fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
 /// Appends the bare message up to its body. A dead-lettered, expired, moved or diverted copy is a new message, as in
 /// Artemis: it names its new address and its own expiry time. Clients would discard a dead letter that still had the
 /// original's.
-fn head(message: &Message, original: &Original, out: &mut BytesMut) {
+pub(crate) fn head(message: &Message, original: &Original, out: &mut BytesMut) {
     let properties = message
         .is_copy()
         .then(|| Properties::leading(original.head()));

@@ -24,6 +24,7 @@ mod convert;
 mod delivery;
 mod delivery_tag;
 mod disposition;
+mod embedding;
 mod failover;
 mod fault;
 mod handshake;
@@ -41,4 +42,5 @@ mod transaction;
 mod upload;
 
 pub use connection::Connection;
+pub use embedding::embedding;
 pub use options::Options;

@@ -2,42 +2,26 @@
 //! An incoming large message, whose body is streamed to a file as its transfers arrive.
 
 pub(crate) mod section_boundaries;
+pub(crate) mod streamed;
 
 use bytes::{Bytes, BytesMut};
-use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Send;
 use hind_model::id::{SessionId, UploadId};
-use hind_model::message::{ApplicationProperties, Kind, Message, Original};
 use hind_model::protocol::UploadWindow;
 
-use crate::codec::{BodyHead, Sections};
 use crate::context::Context;
-use crate::convert::{self, InvalidMessage, JAVA_OBJECT, Target};
+use crate::convert::{InvalidMessage, Target};
 use crate::ticket::Request;
-use crate::upload::section_boundaries::SectionBoundaries;
+use crate::upload::streamed::Streamed;
 
 /// A message whose body goes to a file while it arrives.
 #[derive(Debug)]
 pub(crate) struct Upload {
     pub window: UploadWindow,
-    message: Message,
-    routing: Option<RoutingType>,
-    /// The bare message up to the content of the body.
-    head: Bytes,
-    annotations: Bytes,
-    /// The length of the current body section and how much of it is outstanding, in bytes.
-    section: (u64, u64),
-    /// It is a `data` section, so more may follow.
-    is_data: bool,
-    /// The bytes that have arrived after the current section.
-    trailing: BytesMut,
-    boundaries: SectionBoundaries,
+    streamed: Streamed,
 }
 
 impl Upload {
-    /// The limit for the bytes after the body, which stay in memory.
-    const TRAILING_MAX: usize = 4 << 20;
-
     /// Starts an upload from the first bytes of a message. `None`: the body has not begun, or cannot be streamed.
     ///
     /// # Errors
@@ -50,93 +34,37 @@ impl Upload {
         request: Request,
         cx: &mut Context<'_>,
     ) -> Result<Option<Box<Self>>, InvalidMessage> {
-        let Some(body) = BodyHead::find(received) else {
+        let Some((streamed, rest)) = Streamed::begin(received, target, cx.options, cx.now)? else {
             return Ok(None);
         };
-        let head = Bytes::copy_from_slice(&received[..body.content]);
-        let sections = Sections::read(&head[..body.section])?;
-        let content_type = sections.properties.as_ref();
-        let content_type = content_type.and_then(|it| it.content_type.as_ref());
-        if content_type.is_some_and(|content_type| content_type.0 == JAVA_OBJECT) {
-            // Core's layout of an object differs from these bytes.
-            return Ok(None);
-        }
-        let (mut message, routing) = convert::envelope(&sections, target, cx.options, cx.now)?;
-        message.kind = match body.is_text {
-            true => Kind::Text,
-            false => Kind::Bytes,
-        };
-        let bare = match sections.bare {
-            [] => body.section,
-            bare => body.section - bare.len(),
-        };
-        let annotations = head.slice_ref(sections.annotations);
         let window = UploadWindow::new(id);
-        cx.submit(window.begin(session, &message, routing, Some(request.ticket())));
-        let rest = received.split_off(body.content).freeze();
-        let mut upload = Box::new(Self {
-            window,
-            message,
-            routing,
-            head: head.slice(bare..),
-            annotations,
-            section: (body.length, body.length),
-            is_data: body.is_data,
-            trailing: BytesMut::new(),
-            boundaries: SectionBoundaries::default(),
-        });
+        let ticket = Some(request.ticket());
+        cx.submit(window.begin(session, &streamed.message, streamed.routing, ticket));
+        let mut upload = Box::new(Self { window, streamed });
         upload.append(rest, cx);
         Ok(Some(upload))
     }
 
     /// Appends the payload of a transfer. `false`: the message has too many sections, or too many bytes after them.
-    pub fn append(&mut self, mut payload: Bytes, cx: &mut Context<'_>) -> bool {
-        while !payload.is_empty() {
-            let (whole, left) = self.section;
-            if left > 0 {
-                let length = usize::try_from(left).unwrap_or(usize::MAX);
-                let part = payload.split_to(length.min(payload.len()));
-                self.section.1 -= part.len() as u64;
-                cx.submit(self.window.append(part));
-                continue;
-            }
-            if self.trailing.len() + payload.len() > Self::TRAILING_MAX {
-                return false;
-            }
-            self.trailing.extend_from_slice(&payload);
-            payload = Bytes::new();
-            if let Some(next) = self.next_section() {
-                let mut between = std::mem::take(&mut self.trailing);
-                payload = between.split_off(next.content).freeze();
-                if !self.boundaries.push(whole, &between) {
-                    return false;
-                }
-                self.section = (next.length, next.length);
-            }
-        }
-        true
+    pub fn append(&mut self, payload: Bytes, cx: &mut Context<'_>) -> bool {
+        let content = |part| cx.submit(self.window.append(part));
+        self.streamed.append(payload, content)
     }
 
     /// The bytes that stay in memory until the upload ends.
     pub fn held(&self) -> usize {
-        self.head.len() + self.trailing.len()
-    }
-
-    /// The `data` section that follows the current one, if its head has arrived.
-    fn next_section(&self) -> Option<BodyHead> {
-        let next = BodyHead::find(&self.trailing).filter(|_| self.is_data)?;
-        (next.is_data && !next.is_text && next.section == 0).then_some(next)
+        self.streamed.held()
     }
 
     /// Ends the upload after the last transfer.
     pub fn end(&mut self, request: Request, is_transacted: bool, cx: &mut Context<'_>) {
-        let durable = self.message.durable || is_transacted;
+        let durable = self.streamed.message.durable || is_transacted;
         cx.submit(self.window.end(durable, request.ticket()));
     }
 
     /// Whether the last body section is complete, and the bytes after it are valid sections.
     pub fn is_whole(&self) -> bool {
-        self.section.1 == 0 && Sections::read(&self.trailing).is_ok()
+        self.streamed.is_whole()
     }
 
     /// Aborts the upload; the engine deletes the file.
@@ -146,17 +74,11 @@ impl Upload {
 
     /// The command that sends the message, once its body is on disk.
     pub fn finish(self) -> Send {
-        let mut message = self.message;
-        let boundaries = self.boundaries.finish();
-        let original =
-            Original::in_parts(&self.annotations, &self.head, &self.trailing, &boundaries);
-        let has_properties = ApplicationProperties::of(&self.head).size() > 0;
-        message.original = Some(original.with_properties_in_place(has_properties));
         Send {
-            message: message.into(),
+            routing: self.streamed.routing,
+            message: self.streamed.finish().into(),
             retain: false,
             packet: None,
-            routing: self.routing,
             transaction: None,
             upload: Some(self.window.id()),
             ticket: None,

@@ -27,6 +27,7 @@ use crate::response::{Expected, Outcome};
 use crate::session::Session;
 use crate::topology::Subscription;
 use crate::ttl::ConnectionTtl;
+use crate::upload::Upload;
 
 /// The clause reported for a malformed frame. Core has no specification to cite.
 const CLAUSE: &str = "Core protocol, frames";
@@ -71,6 +72,8 @@ pub struct Connection {
     is_closed: bool,
     /// The length of the input after the last read. Longer input means that the client has sent something.
     unread: usize,
+    /// The time of the last read.
+    read_at: Now,
 }
 
 impl Connection {
@@ -95,6 +98,7 @@ impl Connection {
             closing: Closing::new(now.monotonic),
             is_closed: false,
             unread: 0,
+            read_at: now,
         }
     }
 
@@ -107,6 +111,7 @@ impl Connection {
             options: &self.options,
             dialect: self.dialect.unwrap_or(Dialect::Artemis),
             version: self.version,
+            now: self.read_at,
             requests: &mut self.requests,
             out,
         };
@@ -181,13 +186,29 @@ impl Connection {
                 }
                 let packet = Packet::decode(frame, self.version)?;
                 self.blocked.received(&packet, frame.size());
+                let is_part = matches!(packet, Packet::SendContinuation(_));
                 let (mut cx, sessions) = self.cx(out);
                 if let Some(session) = sessions.get_mut(&number) {
                     session.receive(packet, frame.size(), &mut cx);
                 }
+                if is_part {
+                    self.limit_held_uploads(out);
+                }
             }
         }
         Ok(())
+    }
+
+    /// Embedded AMQP bodies that cannot be streamed stay in memory. Together they may take as much as one frame.
+    fn limit_held_uploads(&mut self, out: &mut Outbound) {
+        let uploads = self.sessions.values().filter_map(|it| it.upload.as_ref());
+        let limit = self.options.frame_bytes_max;
+        if uploads.map(Upload::held).sum::<usize>() > limit {
+            let why = format!(
+                "a bridge has sent more than {limit} bytes of an AMQP message whose body is neither a string nor a binary"
+            );
+            self.close(why, out);
+        }
     }
 
     fn handle_reply(&mut self, ticket: Ticket, mut outcome: Outcome, out: &mut Outbound) {
@@ -357,6 +378,7 @@ impl protocol::Connection for Connection {
         if input.len() > self.unread {
             self.ttl.record_activity(now);
         }
+        self.read_at = now;
         let read = self.read(now, input, out);
         if read.is_err() || self.is_closed {
             self.is_closed = true;

@@ -5,6 +5,7 @@ use bytes::BytesMut;
 use hind_model::command::Command;
 use hind_model::id::Ticket;
 use hind_model::protocol::{Close, Outbound, Segments};
+use hind_model::time::Now;
 
 use crate::channel::{Channel, SentFrame, is_confirmable};
 use crate::codec::{Dialect, Packet, Splice, Version};
@@ -21,6 +22,8 @@ pub(crate) struct Context<'a> {
     pub options: &'a Options,
     pub dialect: Dialect,
     pub version: Version,
+    /// The time of the last input.
+    pub now: Now,
     pub requests: &'a mut Requests<Expected>,
     pub out: &'a mut Outbound,
 }

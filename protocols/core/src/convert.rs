@@ -69,20 +69,34 @@ pub(crate) fn envelope(
     };
     let head = renamed.as_ref().unwrap_or(head);
     let kind = u8::try_from(head.kind()).ok().and_then(Kind::from_number);
-    let mut message = Message::new(address, kind.unwrap_or_default(), Bytes::new());
-    message.durable = head.is_durable();
-    message.priority = head.priority().clamp(0, 9).cast_unsigned();
-    message.timestamp = u64::try_from(head.timestamp()).unwrap_or(0);
-    message.expiration = u64::try_from(head.expiration()).unwrap_or(0);
+    let mut message = fixed_fields(head, address, kind.unwrap_or_default());
     message.user_id = head.user_id().map(|id| format!("{USER_ID}{id}").into());
     message.properties = engine_properties(head.properties(), scratch.text());
     let routing = match message.properties.get(ROUTING_TYPE) {
-        Some(message::Value::Byte(0)) => Some(RoutingType::Multicast),
-        Some(message::Value::Byte(1)) => Some(RoutingType::Anycast),
+        Some(message::Value::Byte(number)) => routing_type(number),
         _ => None,
     };
     let compressed = is_compressed(&message);
     (message, routing, compressed)
+}
+
+/// A message with the durability, priority and times of a head.
+pub(crate) fn fixed_fields(head: &Head, address: Arc<str>, kind: Kind) -> Message {
+    let mut message = Message::new(address, kind, Bytes::new());
+    message.durable = head.is_durable();
+    message.priority = head.priority().clamp(0, 9).cast_unsigned();
+    message.timestamp = u64::try_from(head.timestamp()).unwrap_or(0);
+    message.expiration = u64::try_from(head.expiration()).unwrap_or(0);
+    message
+}
+
+/// The routing type with this number in [`ROUTING_TYPE`].
+pub(crate) const fn routing_type(number: i8) -> Option<RoutingType> {
+    match number {
+        0 => Some(RoutingType::Multicast),
+        1 => Some(RoutingType::Anycast),
+        _ => None,
+    }
 }
 
 /// Whether the sender has compressed the body, so that it cannot be decoded by its type.
@@ -90,7 +104,8 @@ pub(crate) fn is_compressed(message: &Message) -> bool {
     message.properties.get(COMPRESSED) == Some(message::Value::Boolean(true))
 }
 
-fn owned(body: &Bytes) -> Bytes {
+/// The bytes to keep of a body in the read buffer.
+pub(crate) fn owned(body: &Bytes) -> Bytes {
     if body.len() < SHARED_BODY {
         Bytes::copy_from_slice(body)
     } else {
@@ -103,7 +118,11 @@ fn utf8(text: Utf16<'_>) -> Bytes {
     Bytes::from(text.into_bytes())
 }
 
-fn engine_properties(from: codec::Properties<'_>, text: &mut String) -> properties::Properties {
+/// Converts properties for the engine. `text` is a reusable buffer.
+pub(crate) fn engine_properties(
+    from: codec::Properties<'_>,
+    text: &mut String,
+) -> properties::Properties {
     if from.is_empty() {
         return properties::Properties::default();
     }

@@ -23,7 +23,7 @@ use crate::large_text::TextEncoder;
 use crate::session::Session;
 
 /// The size of the parts that clients send and expect, in bytes.
-const PART: usize = 100 * 1024;
+pub(crate) const PART: usize = 100 * 1024;
 
 impl Session {
     /// Handles a window of a large body that the engine has read.
@@ -31,10 +31,10 @@ impl Session {
         let mut consumers = self.consumers.iter_mut();
         let found = consumers.find_map(|(number, consumer)| {
             let outgoing = consumer.outgoing.as_mut()?;
-            outgoing.download.is(id).then_some((*number, outgoing))
+            outgoing.is(id).then_some((*number, outgoing))
         });
         if let Some((number, outgoing)) = found {
-            outgoing.windows.push_back(window);
+            outgoing.push(window);
             self.send_pending(number, cx);
         }
     }
@@ -44,7 +44,7 @@ impl Session {
     pub(crate) fn download_failed(&mut self, id: DownloadId, cx: &mut Context<'_>) -> bool {
         let failed = self.consumers.iter_mut().find(|(_, consumer)| {
             let outgoing = consumer.outgoing.as_ref();
-            outgoing.is_some_and(|outgoing| outgoing.download.is(id))
+            outgoing.is_some_and(|outgoing| outgoing.is(id))
         });
         let Some((&number, consumer)) = failed else {
             return true;
@@ -92,7 +92,7 @@ impl Session {
     }
 }
 
-/// A large message that is being delivered to a consumer.
+/// A large message that is being sent to a consumer or another broker.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     download: Download,
@@ -107,20 +107,48 @@ pub(crate) struct Outgoing {
 }
 
 impl Outgoing {
-    fn begin(id: DownloadId, delivery: &Delivery, body: LargeBody, cx: &mut Context<'_>) -> Self {
+    /// Begins to read a body, which is converted to the form that Core clients expect.
+    pub fn begin(
+        id: DownloadId,
+        delivery: &Delivery,
+        body: LargeBody,
+        commands: &mut Vec<Command>,
+    ) -> Self {
         let message = &*delivery.message;
         let kind = message.jms_kind();
         let is_text = kind == Kind::Text && !convert::is_compressed(message);
         // AMQP bodies are stored unread; the other protocols validate text when it arrives.
         let is_unchecked = message.original.is_some();
         Self {
-            download: Download::begin(id, delivery.clone(), body, &mut cx.out.commands),
+            download: Download::begin(id, delivery.clone(), body, commands),
             windows: VecDeque::new(),
             rest: Bytes::new(),
             kind,
             text: is_text.then(|| TextEncoder::new(is_unchecked)),
             has_begun: false,
         }
+    }
+
+    /// Sends the body as it is stored instead.
+    #[must_use]
+    pub fn unconverted(self) -> Self {
+        Self { text: None, ..self }
+    }
+
+    /// Whether a window or a failure with `id` belongs to this body.
+    pub fn is(&self, id: DownloadId) -> bool {
+        self.download.is(id)
+    }
+
+    /// Takes a window that the engine has read.
+    pub fn push(&mut self, window: Bytes) {
+        self.windows.push_back(window);
+    }
+
+    /// The type of the message and the size of its body on the wire, once it [is measured](Self::is_measured).
+    pub fn describe(&self, body: LargeBody) -> (Kind, u64) {
+        let size = self.text.as_ref().map_or(body.size, TextEncoder::size);
+        (self.kind, size)
     }
 
     /// The command that cancels the download.
@@ -130,24 +158,23 @@ impl Outgoing {
 
     /// The UTF-16 length of a text precedes it, so a text is read twice. Advances the first pass, and returns whether it is
     /// complete or not needed.
-    fn is_measured(
+    pub fn is_measured(
         &mut self,
         next: DownloadId,
         delivery: &Delivery,
         body: LargeBody,
-        cx: &mut Context<'_>,
+        commands: &mut Vec<Command>,
     ) -> bool {
         let Some(text) = self.text.as_mut().filter(|text| !text.is_measured()) else {
             return true;
         };
         while let Some(window) = self.windows.pop_front() {
             text.measure(&window);
-            self.download.pass(&window, &mut cx.out.commands);
+            self.download.pass(&window, commands);
             if self.download.is_over() {
                 if !text.end_measuring() {
                     (self.kind, self.text) = (Kind::Bytes, None);
                 }
-                let commands = &mut cx.out.commands;
                 self.download = Download::begin(next, delivery.clone(), body, commands);
                 return true;
             }
@@ -156,10 +183,10 @@ impl Outgoing {
     }
 
     /// The next part, and whether more follow; `None`: it has not been read yet.
-    fn next_part(&mut self, cx: &mut Context<'_>) -> Option<(Bytes, bool)> {
+    pub fn next_part(&mut self, commands: &mut Vec<Command>) -> Option<(Bytes, bool)> {
         if self.rest.is_empty() {
             let window = self.windows.pop_front()?;
-            self.download.pass(&window, &mut cx.out.commands);
+            self.download.pass(&window, commands);
             self.rest = match &mut self.text {
                 Some(text) => text.push(&window),
                 None => window,
@@ -182,19 +209,19 @@ impl Consumer {
         cx: &mut Context<'_>,
     ) -> bool {
         let next = DownloadId(next);
-        let begin = |cx: &mut Context<'_>| Outgoing::begin(next, delivery, body, cx);
-        let mut outgoing = self.outgoing.take().unwrap_or_else(|| begin(cx));
+        let begin = || Outgoing::begin(next, delivery, body, &mut cx.out.commands);
+        let mut outgoing = self.outgoing.take().unwrap_or_else(begin);
         let mut is_over = false;
-        if outgoing.is_measured(next, delivery, body, cx) {
+        if outgoing.is_measured(next, delivery, body, &mut cx.out.commands) {
             while !is_over && self.balance.is_open() {
                 if !outgoing.has_begun && outgoing.windows.is_empty() {
                     break;
                 }
                 if !std::mem::replace(&mut outgoing.has_begun, true) {
-                    let size = outgoing.text.as_ref().map_or(body.size, TextEncoder::size);
-                    self.send_large_head(channel, delivery, outgoing.kind, size, cx);
+                    let (kind, size) = outgoing.describe(body);
+                    self.send_large_head(channel, delivery, kind, size, cx);
                 }
-                let Some((part, continues)) = outgoing.next_part(cx) else {
+                let Some((part, continues)) = outgoing.next_part(&mut cx.out.commands) else {
                     break;
                 };
                 let part = ReceiveContinuation {

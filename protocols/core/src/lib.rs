@@ -34,6 +34,7 @@ mod delivered;
 mod delivery;
 mod download;
 mod failover;
+pub mod forwarded;
 mod greeting;
 mod handshake;
 mod hornetq;

@@ -11,7 +11,7 @@ use hind_model::event::Refusal;
 use crate::codec::Head;
 use crate::codec::packet::producer::{ProducerCredits, Send};
 use crate::context::Context;
-use crate::convert;
+use crate::forwarded::decode;
 use crate::response::Expected;
 use crate::session::Session;
 
@@ -79,8 +79,14 @@ impl Session {
         let Some((address, routing)) = self.addresses.of(&send.message.head, cx) else {
             return self.refuse_missing_address(send.requires_response, correlation, cx);
         };
-        let (message, wanted) =
-            convert::to_engine(&send.message, address, cx.dialect, &mut cx.out.scratch);
+        let may_be_bridge = self.channel.is_resumable();
+        let (message, wanted) = match decode::whole(&send.message, address, may_be_bridge, cx) {
+            Ok(decoded) => decoded,
+            Err(refusal) if send.requires_response => {
+                return self.send_exception(correlation, &refusal, cx);
+            }
+            Err(_) => return,
+        };
         let transaction = self.transaction_of_sends(cx);
         let ticket = self.ticket_if(send.requires_response, correlation, cx);
         let send = command::Send {

@@ -65,8 +65,13 @@ pub(crate) enum Outcome {
 impl Session {
     /// Handles the engine's reply to one of the session's requests.
     pub fn handle_reply(&mut self, expected: Expected, outcome: Outcome, cx: &mut Context<'_>) {
-        if !matches!(expected, Expected::Upload) {
-            // The last part of a large message is confirmed only when the message itself has been sent.
+        // The last part of a large message is confirmed only when the message itself has been sent. An exception precedes the
+        // confirmation, which a bridge would take for success.
+        let is_exception = matches!(
+            (&expected, &outcome),
+            (Expected::Null(_), Outcome::Refused(_))
+        );
+        if !matches!(expected, Expected::Upload) && !is_exception {
             self.confirm(cx);
         }
         match outcome {

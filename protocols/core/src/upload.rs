@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Receives large messages from producers, and streams their bodies to storage part by part.
 //!
-//! Text is converted on the way (see [`large_text`](crate::large_text)); other bodies pass unchanged.
+//! Text is converted on the way (see [`large_text`](crate::large_text)), and an AMQP message from a bridge is
+//! [unwrapped](crate::forwarded); other bodies pass unchanged.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{self, Command, TransactionCommand};
 use hind_model::event::Refusal;
@@ -11,11 +12,12 @@ use hind_model::id::{Ticket, UploadId};
 use hind_model::message::content::LARGE_SIZE;
 use hind_model::message::properties::TEXT_IS_NULL;
 use hind_model::message::{Kind, Message, Value};
-use hind_model::protocol::UploadWindow;
+use hind_model::protocol::{UploadWindow, Utf8Validator};
 
 use crate::codec::packet::producer::{SendContinuation, SendLarge};
+use crate::codec::{self, Head};
 use crate::context::Context;
-use crate::convert;
+use crate::forwarded::decode::{self, EmbeddedUpload};
 use crate::large_text::TextDecoder;
 use crate::response::Expected;
 use crate::session::Session;
@@ -26,7 +28,7 @@ pub(crate) struct Upload {
     pub window: UploadWindow,
     message: Message,
     routing: Option<RoutingType>,
-    text: Option<TextDecoder>,
+    content: Content,
     /// The ticket with which the engine refuses the message.
     begun: Ticket,
     /// That refusal.
@@ -39,25 +41,83 @@ pub(crate) struct Upload {
     end: Option<(bool, Option<i64>)>,
 }
 
+/// How the parts become the stored body.
+#[derive(Debug)]
+pub(crate) enum Content {
+    /// They pass unchanged.
+    Bytes,
+    /// They are a text in Core's form.
+    Text(TextDecoder),
+    /// They are a body as another Hind node has stored it. A text is validated.
+    Stored(Option<Utf8Validator>),
+    /// They are the encoding of an AMQP message.
+    Embedded(Box<EmbeddedUpload>),
+    /// They embed an AMQP message that is not large itself: Artemis has cut it up only for sending.
+    Whole(Head, BytesMut),
+}
+
 impl Upload {
-    fn append(&mut self, part: &Bytes, cx: &mut Context<'_>) {
-        self.received += part.len() as u64;
-        let part = match &mut self.text {
-            Some(text) => text.push(part),
-            None => part.clone(),
-        };
-        if !part.is_empty() {
-            self.size += part.len() as u64;
-            cx.submit(self.window.append(part));
+    /// The bytes of the body that stay in memory.
+    pub fn held(&self) -> usize {
+        match &self.content {
+            Content::Embedded(embedded) => embedded.reader.held(),
+            Content::Whole(_, body) => body.len(),
+            _ => 0,
         }
     }
 
-    /// Sets the type and the size property from the `total` of the last part and from the body itself.
-    fn complete(&mut self, total: i64) {
-        if self.text.as_ref().is_some_and(TextDecoder::is_bytes) {
-            self.message.kind = Kind::Bytes;
+    fn append(&mut self, part: &Bytes, cx: &mut Context<'_>) {
+        self.received += part.len() as u64;
+        let mut store = |part: Bytes| {
+            if !part.is_empty() {
+                self.size += part.len() as u64;
+                cx.submit(self.window.append(part));
+            }
+        };
+        match &mut self.content {
+            Content::Bytes => store(part.clone()),
+            Content::Whole(_, body) => body.extend_from_slice(part),
+            Content::Text(text) => store(text.push(part)),
+            Content::Stored(utf8) => {
+                utf8.iter_mut().for_each(|utf8| utf8.push(part));
+                store(part.clone());
+            }
+            Content::Embedded(embedded) => {
+                if !embedded.reader.push(part.clone(), &mut store) {
+                    self.refusal = Some(decode::malformed());
+                }
+            }
         }
-        let is_null = self.text.as_ref().is_some_and(TextDecoder::is_null);
+    }
+
+    /// Completes the message after the last part, which has stated `total`.
+    fn complete(&mut self, total: i64, cx: &mut Context<'_>) -> Result<(), Refusal> {
+        let mut decoded = None;
+        match std::mem::replace(&mut self.content, Content::Bytes) {
+            Content::Bytes => self.describe_body(total, false),
+            Content::Text(text) => {
+                if text.is_bytes() {
+                    self.message.kind = Kind::Bytes;
+                }
+                self.describe_body(total, text.is_null());
+            }
+            Content::Stored(Some(utf8)) if !utf8.is_valid() => self.message.kind = Kind::Bytes,
+            Content::Stored(_) => {}
+            Content::Embedded(embedded) => decoded = Some(embedded.finish()?),
+            Content::Whole(head, body) => {
+                let (body, address) = (body.freeze(), self.message.address.clone());
+                let whole = codec::Message { body, head };
+                decoded = Some(decode::whole(&whole, address, true, cx)?);
+            }
+        }
+        if let Some((message, routing)) = decoded {
+            (self.message, self.routing) = (message, self.routing.or(routing));
+        }
+        Ok(())
+    }
+
+    /// Sets the properties for the size and for a null text.
+    fn describe_body(&mut self, total: i64, is_null: bool) {
         // A bridge states no total, and passes on the property instead.
         let carried = self.message.properties.get(LARGE_SIZE);
         let total = (total >= 0).then_some(total);
@@ -79,21 +139,27 @@ impl Session {
         let Some((address, by_prefix)) = self.addresses.of(&send.head, cx) else {
             return;
         };
-        let (message, wanted, compressed) =
-            convert::envelope(&send.head, address, cx.dialect, &mut cx.out.scratch);
+        let may_be_bridge = self.channel.is_resumable();
+        let (message, wanted, content, refusal) =
+            match decode::large(&send.head, address.clone(), may_be_bridge, cx) {
+                Ok((message, wanted, content)) => (message, wanted, content, None),
+                Err(refusal) => {
+                    let message = Message::new(address, Kind::Bytes, Bytes::new());
+                    (message, None, Content::Bytes, Some(refusal))
+                }
+            };
         let routing = by_prefix.or(wanted);
         let id = UploadId(self.next_body());
         let begun = cx.unordered_ticket(&self.channel, Expected::UploadBegun(id));
         let window = UploadWindow::new(id);
         cx.submit(window.begin(self.id(), &message, routing, Some(begun)));
-        let text = message.kind == Kind::Text && !compressed;
         self.upload = Some(Upload {
             window,
             message,
             routing,
-            text: text.then(TextDecoder::default),
+            content,
             begun,
-            refusal: None,
+            refusal,
             size: 0,
             received: 0,
             end: None,
@@ -115,7 +181,9 @@ impl Session {
             }
             return;
         };
-        upload.complete(total);
+        if let Err(refusal) = upload.complete(total, cx) {
+            upload.refusal.get_or_insert(refusal);
+        }
         upload.end = Some((part.requires_response, correlation));
         if upload.refusal.is_some() || upload.size == 0 {
             return self.uploaded(cx);

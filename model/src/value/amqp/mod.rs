@@ -9,7 +9,7 @@ mod decoder;
 pub mod descriptor;
 mod encoder;
 mod malformed;
-pub(crate) mod raw;
+pub mod raw;
 
 pub use cursor::Cursor;
 pub use decoder::{Array, Described, Items, Map, Value};

@@ -6,22 +6,23 @@
 use super::descriptor::code_of;
 use super::{Cursor, Value};
 
+/// The encoding of null.
 pub const NULL: u8 = 0x40;
-pub const LIST0: u8 = 0x45;
-pub const BOOLEAN: u8 = 0x56;
-pub const CHAR: u8 = 0x73;
-pub const TIMESTAMP: u8 = 0x83;
-pub const UUID: u8 = 0x98;
-pub const VBIN8: u8 = 0xa0;
-pub const STR8: u8 = 0xa1;
-pub const SYM8: u8 = 0xa3;
-pub const VBIN32: u8 = 0xb0;
-pub const STR32: u8 = 0xb1;
-pub const SYM32: u8 = 0xb3;
-pub const LIST8: u8 = 0xc0;
-pub const MAP8: u8 = 0xc1;
-pub const LIST32: u8 = 0xd0;
-pub const MAP32: u8 = 0xd1;
+pub(crate) const LIST0: u8 = 0x45;
+pub(crate) const BOOLEAN: u8 = 0x56;
+pub(crate) const CHAR: u8 = 0x73;
+pub(crate) const TIMESTAMP: u8 = 0x83;
+pub(crate) const UUID: u8 = 0x98;
+pub(crate) const VBIN8: u8 = 0xa0;
+pub(crate) const STR8: u8 = 0xa1;
+pub(crate) const SYM8: u8 = 0xa3;
+pub(crate) const VBIN32: u8 = 0xb0;
+pub(crate) const STR32: u8 = 0xb1;
+pub(crate) const SYM32: u8 = 0xb3;
+pub(crate) const LIST8: u8 = 0xc0;
+pub(crate) const MAP8: u8 = 0xc1;
+pub(crate) const LIST32: u8 = 0xd0;
+pub(crate) const MAP32: u8 = 0xd1;
 
 /// Splits off the first encoded value.
 #[inline]

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Separates the content of a large body from the sections around it, as the bytes arrive.
+
+use bytes::{Bytes, BytesMut};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::message::{ApplicationProperties, Kind, Message, Original};
+use hind_model::time::Now;
+
+use super::section_boundaries::SectionBoundaries;
+use crate::codec::{BodyHead, Sections};
+use crate::convert::{self, InvalidMessage, JAVA_OBJECT, Target};
+use crate::options::Options;
+
+/// A message whose body is a string or a binary, and has begun to arrive.
+#[derive(Debug)]
+pub(crate) struct Streamed {
+    pub message: Message,
+    pub routing: Option<RoutingType>,
+    /// The bare message up to the content of the body.
+    head: Bytes,
+    annotations: Bytes,
+    /// The length of the current body section and how much of it is outstanding, in bytes.
+    section: (u64, u64),
+    /// It is a `data` section, so more may follow.
+    is_data: bool,
+    /// The bytes that have arrived after the current section.
+    trailing: BytesMut,
+    boundaries: SectionBoundaries,
+}
+
+impl Streamed {
+    /// The limit for the bytes after the body, which stay in memory.
+    const TRAILING_MAX: usize = 4 << 20;
+
+    /// Reads the first bytes of a message, and splits off what [`Streamed::append`] must get first. `None`: the body has
+    /// not begun, or cannot be streamed.
+    ///
+    /// # Errors
+    /// The sections before the body are malformed, or the message has no address.
+    pub fn begin(
+        received: &mut BytesMut,
+        target: &Target,
+        options: &Options,
+        now: Now,
+    ) -> Result<Option<(Self, Bytes)>, InvalidMessage> {
+        let Some(body) = BodyHead::find(received) else {
+            return Ok(None);
+        };
+        let head = Bytes::copy_from_slice(&received[..body.content]);
+        let sections = Sections::read(&head[..body.section])?;
+        let content_type = sections.properties.as_ref();
+        let content_type = content_type.and_then(|it| it.content_type.as_ref());
+        if content_type.is_some_and(|content_type| content_type.0 == JAVA_OBJECT) {
+            // Core's layout of an object differs from these bytes.
+            return Ok(None);
+        }
+        let (mut message, routing) = convert::envelope(&sections, target, options, now)?;
+        message.kind = match body.is_text {
+            true => Kind::Text,
+            false => Kind::Bytes,
+        };
+        let bare = match sections.bare {
+            [] => body.section,
+            bare => body.section - bare.len(),
+        };
+        let annotations = head.slice_ref(sections.annotations);
+        let streamed = Self {
+            message,
+            routing,
+            head: head.slice(bare..),
+            annotations,
+            section: (body.length, body.length),
+            is_data: body.is_data,
+            trailing: BytesMut::new(),
+            boundaries: SectionBoundaries::default(),
+        };
+        Ok(Some((streamed, received.split_off(body.content).freeze())))
+    }
+
+    /// Takes the next bytes, and passes the content in them to `content`. `false`: the message has too many sections, or too
+    /// many bytes after them.
+    pub fn append(&mut self, mut payload: Bytes, mut content: impl FnMut(Bytes)) -> bool {
+        while !payload.is_empty() {
+            let (whole, left) = self.section;
+            if left > 0 {
+                let length = usize::try_from(left).unwrap_or(usize::MAX);
+                let part = payload.split_to(length.min(payload.len()));
+                self.section.1 -= part.len() as u64;
+                content(part);
+                continue;
+            }
+            if self.trailing.len() + payload.len() > Self::TRAILING_MAX {
+                return false;
+            }
+            self.trailing.extend_from_slice(&payload);
+            payload = Bytes::new();
+            if let Some(next) = self.next_section() {
+                let mut between = std::mem::take(&mut self.trailing);
+                payload = between.split_off(next.content).freeze();
+                if !self.boundaries.push(whole, &between) {
+                    return false;
+                }
+                self.section = (next.length, next.length);
+            }
+        }
+        true
+    }
+
+    /// The bytes that stay in memory until the message ends.
+    pub fn held(&self) -> usize {
+        self.head.len() + self.trailing.len()
+    }
+
+    /// The `data` section that follows the current one, if its head has arrived.
+    fn next_section(&self) -> Option<BodyHead> {
+        let next = BodyHead::find(&self.trailing).filter(|_| self.is_data)?;
+        (next.is_data && !next.is_text && next.section == 0).then_some(next)
+    }
+
+    /// Whether the last body section is complete, and the bytes after it are valid sections.
+    pub fn is_whole(&self) -> bool {
+        self.section.1 == 0 && Sections::read(&self.trailing).is_ok()
+    }
+
+    /// The message, without the content of its body.
+    pub fn finish(self) -> Message {
+        let mut message = self.message;
+        let boundaries = self.boundaries.finish();
+        let original =
+            Original::in_parts(&self.annotations, &self.head, &self.trailing, &boundaries);
+        let has_properties = ApplicationProperties::of(&self.head).size() > 0;
+        message.original = Some(original.with_properties_in_place(has_properties));
+        message
+    }
+}

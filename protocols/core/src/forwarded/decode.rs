@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Decodes the messages that a session receives, from a producer or from a bridge.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::message::properties::{
+    CONNECTION_CLIENT_ID, MQTT_QOS, MQTT_RETAIN, ROUTING_TYPE, is_forwarding_header,
+};
+use hind_model::message::{Kind, Message, Published, Qos, Value};
+use hind_model::protocol::{EmbeddedReader, Embedding, Utf8Validator};
+
+use super::embedded::{self, Beside};
+use super::envelope::{self, Envelope};
+use crate::codec::{self, Head};
+use crate::context::Context;
+use crate::convert;
+use crate::large_text::TextDecoder;
+use crate::upload::Content;
+
+/// A message, and the routing type that its sender asks for.
+type Decoded = (Message, Option<RoutingType>);
+
+/// The refusal of a forwarded message that cannot be decoded.
+pub(crate) fn malformed() -> Refusal {
+    Refusal::Unknown("encoding of a forwarded message")
+}
+
+/// Decodes a message that has arrived in one frame. `may_be_bridge`: its session has a confirmation window.
+///
+/// # Errors
+/// The envelope or the embedded message is malformed.
+pub(crate) fn whole(
+    from: &codec::Message,
+    address: Arc<str>,
+    may_be_bridge: bool,
+    cx: &mut Context<'_>,
+) -> Result<Decoded, Refusal> {
+    let kind = from.head.kind();
+    if kind == envelope::STORED
+        && let Some(envelope) = envelope_of(&from.head, &address)?
+    {
+        let mut message = envelope.message;
+        if is_plain_text(&message) && str::from_utf8(&from.body).is_err() {
+            message.kind = Kind::Bytes;
+        }
+        message.body = convert::owned(&from.body).into();
+        return Ok((message, envelope.routing));
+    }
+    if kind == embedded::WHOLE && from.body.starts_with(embedded::SIGNATURE) {
+        let envelope = envelope_of(&from.head, &address)?;
+        let read = embedded::read_whole(&from.body, cx.out.scratch.text());
+        let (encoding, beside) = read.ok_or_else(malformed)?;
+        let message = embedding(cx)?.read(&encoding, address, cx.now);
+        return Ok(complete(message.ok_or_else(malformed)?, envelope, &beside));
+    }
+    let (mut message, routing) = convert::to_engine(from, address, cx.dialect, &mut cx.out.scratch);
+    if may_be_bridge {
+        restore_publication(&mut message);
+    }
+    Ok((message, routing))
+}
+
+/// Decodes the head of a large message, and finds out what its parts are. See [`whole`].
+///
+/// # Errors
+/// The envelope or the description of the embedded message is malformed.
+pub(crate) fn large(
+    head: &Head,
+    address: Arc<str>,
+    may_be_bridge: bool,
+    cx: &mut Context<'_>,
+) -> Result<(Message, Option<RoutingType>, Content), Refusal> {
+    if head.kind() == envelope::STORED
+        && let Some(envelope) = envelope_of(head, &address)?
+    {
+        let utf8 = is_plain_text(&envelope.message).then(Utf8Validator::default);
+        return Ok((envelope.message, envelope.routing, Content::Stored(utf8)));
+    }
+    if head.kind() == embedded::WHOLE && may_be_bridge {
+        let message = convert::fixed_fields(head, address, Kind::Bytes);
+        return Ok((message, None, Content::Whole(head.clone(), BytesMut::new())));
+    }
+    if head.kind() == embedded::LARGE
+        && let Some(codec::Value::Bytes(index)) = head.properties().get(embedded::INDEX)
+    {
+        let beside = embedded::read_large(index, cx.out.scratch.text()).ok_or_else(malformed)?;
+        let envelope = envelope_of(head, &address)?;
+        let routing = envelope.as_ref().and_then(|envelope| envelope.routing);
+        let upload = EmbeddedUpload {
+            reader: embedding(cx)?.reader(address.clone(), cx.now),
+            envelope,
+            beside,
+        };
+        let message = convert::fixed_fields(head, address, Kind::Bytes);
+        return Ok((message, routing, Content::Embedded(Box::new(upload))));
+    }
+    let (mut message, routing, compressed) =
+        convert::envelope(head, address, cx.dialect, &mut cx.out.scratch);
+    if may_be_bridge {
+        restore_publication(&mut message);
+    }
+    let content = match message.kind == Kind::Text && !compressed {
+        true => Content::Text(TextDecoder::default()),
+        false => Content::Bytes,
+    };
+    Ok((message, routing, content))
+}
+
+/// A large AMQP message whose parts are arriving.
+#[derive(Debug)]
+pub(crate) struct EmbeddedUpload {
+    pub reader: Box<dyn EmbeddedReader>,
+    envelope: Option<Envelope>,
+    beside: Beside,
+}
+
+impl EmbeddedUpload {
+    /// The message after its last part.
+    ///
+    /// # Errors
+    /// It is malformed.
+    pub fn finish(self) -> Result<Decoded, Refusal> {
+        let message = self.reader.finish().ok_or_else(malformed)?;
+        Ok(complete(message, self.envelope, &self.beside))
+    }
+}
+
+/// The routing type that a message asks for. MQTT's is left to the address, as for a message from an MQTT client.
+pub(super) fn asked_routing(message: &Message) -> Option<RoutingType> {
+    let is_implied = message.published.is_some() && message.properties.get(ROUTING_TYPE).is_none();
+    convert::routing_type(message.asked_routing().filter(|_| !is_implied)?)
+}
+
+fn embedding<'a>(cx: &Context<'a>) -> Result<&'a dyn Embedding, Refusal> {
+    cx.options.embedding.as_deref().ok_or_else(malformed)
+}
+
+fn envelope_of(head: &Head, address: &Arc<str>) -> Result<Option<Envelope>, Refusal> {
+    let read = |encoded| Envelope::read(encoded, head, Arc::clone(address)).ok_or_else(malformed);
+    Envelope::find(head).map(read).transpose()
+}
+
+/// Adds to an embedded message what Hind or Artemis has sent with it.
+fn complete(mut message: Message, envelope: Option<Envelope>, beside: &Beside) -> Decoded {
+    if let Some(envelope) = envelope {
+        let routing = envelope.routing;
+        return (envelope.around(message), routing);
+    }
+    beside.apply(&mut message);
+    let routing = asked_routing(&message);
+    (message, routing)
+}
+
+fn is_plain_text(message: &Message) -> bool {
+    message.kind == Kind::Text && !convert::is_compressed(message)
+}
+
+/// Makes a message from MQTT that Artemis has forwarded one from MQTT again. Artemis has only properties for that.
+fn restore_publication(message: &mut Message) {
+    let properties = &message.properties;
+    if message.kind != Kind::Bytes {
+        return;
+    }
+    let Some(Value::Int(qos)) = properties.get(MQTT_QOS) else {
+        return;
+    };
+    let qos = u8::try_from(qos).ok().and_then(Qos::from_number);
+    let client_id = properties.text(CONNECTION_CLIENT_ID);
+    if let Some((qos, client_id)) = qos.zip(client_id)
+        && properties.has_name(is_forwarding_header)
+    {
+        message.published = Some(Published {
+            client_id: client_id.into(),
+            qos,
+            retain: properties.get(MQTT_RETAIN) == Some(Value::Boolean(true)),
+            stored: false,
+        });
+        let implied = [MQTT_QOS, MQTT_RETAIN, CONNECTION_CLIENT_ID, ROUTING_TYPE];
+        message.properties = properties.without(&implied).finish();
+    }
+}

@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Artemis's layout of an AMQP message inside a Core message, which is that of its journal.
+//!
+//! ```text
+//! whole, in the body:    "EMB" 5 id format address length encoding extra expiration
+//! large, in a property:  4 id durable format address extra index expiration re-encoded
+//! ```
+//!
+//! The body of a large one is the encoding. The *extra properties* are those that the broker keeps beside the encoding.
+
+use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::message::properties::{FOUND_OUT, is_forwarding_header};
+use hind_model::message::{Message, Properties, Value};
+use hind_model::value::core::{Cursor, DecodeError, put_block, put_properties, put_simple};
+
+use super::Outgoing;
+use crate::codec;
+use crate::convert;
+
+/// The type of a Core message that embeds a whole message.
+pub(super) const WHOLE: i8 = 7;
+/// The type of a large Core message that embeds a large one.
+pub(super) const LARGE: i8 = 8;
+/// The property that describes the large one.
+pub(super) const INDEX: &str = "_AMQP_EMBED_LARGE";
+/// The start of a body that embeds a message.
+pub(super) const SIGNATURE: &[u8] = b"EMB";
+/// The extra property with the message's address.
+const ADDRESS: &str = "_AMQ_AD";
+
+/// The number that begins each of Artemis's layouts.
+mod layout {
+    /// Without extra properties and expiration.
+    pub const FIRST: u8 = 2;
+    /// Without expiration.
+    pub const SECOND: u8 = 3;
+    pub const LARGE: u8 = 4;
+    pub const THIRD: u8 = 5;
+}
+
+/// What Artemis keeps beside the encoding of an AMQP message.
+#[derive(Debug, Default)]
+pub(super) struct Beside {
+    extra: Properties,
+    /// `None`: the encoding decides.
+    expiration: Option<u64>,
+}
+
+impl Beside {
+    /// Adds it to the decoded message. Only the broker sets forwarding headers: those of the AMQP producer are dropped.
+    pub fn apply(&self, message: &mut Message) {
+        let mut properties = self.extra.without(&[ADDRESS]);
+        properties.extend(&message.properties, |name| {
+            !is_forwarding_header(name) && !self.extra.has_name(|extra| extra == name)
+        });
+        message.properties = properties.finish();
+        message.expiration = self.expiration.unwrap_or(message.expiration);
+    }
+}
+
+/// The content of the body if it is in memory, and the bytes that end the encoding.
+pub(super) fn after_head(message: &Message) -> (Bytes, &[u8]) {
+    match message.original.as_ref().filter(|it| !it.is_whole()) {
+        Some(original) => (
+            message.body.inline().cloned().unwrap_or_default(),
+            original.tail(),
+        ),
+        None => (Bytes::new(), &[]),
+    }
+}
+
+/// The encoded extra properties: the address, the forwarding headers and the origin of a copy.
+pub(super) fn extra_properties(outgoing: &Outgoing<'_>) -> BytesMut {
+    let is_extra = |name: &str| {
+        is_forwarding_header(name.as_bytes()) || FOUND_OUT.iter().any(|(own, _)| *own == name)
+    };
+    let extra = outgoing
+        .properties
+        .iter()
+        .filter(|(name, _)| is_extra(name));
+    let extra = extra.chain([(ADDRESS, Value::Text(outgoing.address))]);
+    let mut out = BytesMut::with_capacity(256);
+    put_properties(extra.map(|(name, value)| (name, value.into())), &mut out);
+    out
+}
+
+/// Appends the body for a whole message, whose encoding `encode` appends.
+pub(super) fn write_whole(
+    outgoing: &Outgoing<'_>,
+    extra: &[u8],
+    out: &mut BytesMut,
+    encode: impl FnOnce(&mut BytesMut),
+) {
+    out.put_slice(SIGNATURE);
+    out.put_u8(layout::THIRD);
+    out.put_u64(outgoing.message.id.0);
+    write_format_and_address(outgoing, out);
+    out.put_u32(0);
+    let start = out.len();
+    encode(out);
+    let length = u32::try_from(out.len() - start).unwrap_or(u32::MAX);
+    out[start - 4..start].copy_from_slice(&length.to_be_bytes());
+    put_block(extra, out);
+    out.put_i64(i64::try_from(outgoing.message.expiration).unwrap_or(i64::MAX));
+}
+
+/// Appends the value of [`INDEX`], in which `index` appends the leading sections and their offsets.
+pub(super) fn write_large(
+    outgoing: &Outgoing<'_>,
+    extra: &[u8],
+    out: &mut BytesMut,
+    index: impl FnOnce(&mut BytesMut),
+) {
+    out.put_u8(layout::LARGE);
+    out.put_u64(outgoing.message.id.0);
+    out.put_u8(u8::from(outgoing.message.durable));
+    write_format_and_address(outgoing, out);
+    put_block(extra, out);
+    index(out);
+    out.put_i64(i64::try_from(outgoing.message.expiration).unwrap_or(i64::MAX));
+    out.put_u8(0);
+}
+
+fn write_format_and_address(outgoing: &Outgoing<'_>, out: &mut BytesMut) {
+    out.put_u64(0);
+    out.put_u8(1);
+    put_simple(outgoing.address, out);
+}
+
+/// Splits a body that begins with [`SIGNATURE`] into the encoding and what is beside it.
+pub(super) fn read_whole(body: &Bytes, text: &mut String) -> Option<(Bytes, Beside)> {
+    let mut from = Cursor::new(body.strip_prefix(SIGNATURE)?);
+    let layout = from.u8().ok()?;
+    from.i64().ok()?;
+    skip_format_and_address(&mut from).ok()?;
+    let encoding = body.slice_ref(from.block().ok()?);
+    let mut beside = Beside::default();
+    match layout {
+        layout::FIRST => {}
+        layout::SECOND | layout::THIRD => beside.extra = read_extra(&mut from, text).ok()?,
+        _ => return None,
+    }
+    if layout == layout::THIRD {
+        beside.expiration = u64::try_from(from.i64().ok()?).ok();
+    }
+    Some((encoding, beside))
+}
+
+/// Decodes the value of [`INDEX`]. The sections in it are not needed, as the body has them too.
+pub(super) fn read_large(index: &[u8], text: &mut String) -> Option<Beside> {
+    let mut from = Cursor::new(index.strip_prefix(&[layout::LARGE])?);
+    from.take(8 + 1).ok()?;
+    skip_format_and_address(&mut from).ok()?;
+    let extra = read_extra(&mut from, text).ok()?;
+    let expiration = after_sections(from.rest()).and_then(<[u8]>::first_chunk);
+    let expiration = expiration.and_then(|at| u64::try_from(i64::from_be_bytes(*at)).ok());
+    Some(Beside { extra, expiration })
+}
+
+/// Skips the header, the annotations, the properties and the application properties, each behind its offsets.
+fn after_sections(index: &[u8]) -> Option<&[u8]> {
+    [2, 3, 1, 2].iter().try_fold(index, |rest, offsets| {
+        Some(hind_model::value::amqp::raw::split(rest.get(4 * offsets..)?)?.1)
+    })
+}
+
+fn skip_format_and_address(from: &mut Cursor<'_>) -> Result<(), DecodeError> {
+    from.i64()?;
+    if from.bool()? {
+        from.block()?;
+    }
+    Ok(())
+}
+
+fn read_extra(from: &mut Cursor<'_>, text: &mut String) -> Result<Properties, DecodeError> {
+    match from.block()? {
+        [] => Ok(Properties::default()),
+        block => codec::Properties::read(&mut Cursor::new(block))
+            .map(|extra| convert::engine_properties(extra, text)),
+    }
+}
