@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A connection to the active broker, with retries and redirects.
 
-use super::heartbeat::{Heartbeat, ping};
+use super::heartbeat::Heartbeat;
+use super::machine::{Machine, NOW};
 use super::topology::{Topology, endpoint};
 use super::url::Endpoint;
-use super::wire::{Incoming, Outgoing, VERSION, split};
-use super::{BrokerUrl, Error, Ids};
-use bytes::BytesMut;
-use hind_core::codec::packet::connection::{DisconnectV3, code};
-use hind_core::codec::packet::session::CreateSession;
-use hind_core::codec::packet::topology::SubscribeTopology;
-use hind_core::codec::{Dialect, Form, Packet, channel};
+use super::wire::{self, Outgoing, split};
+use super::{BrokerUrl, Error, Ids, Mode};
+use hind_core::client::{Departure, Incoming, SessionChannel, SessionOptions};
+use hind_core::codec::packet::connection::code;
+use hind_model::protocol::Segments;
+use hind_model::security::user::Credentials;
 use hind_tls::rustls::ClientConnection;
 use std::fmt::Display;
 use std::net::{TcpStream, ToSocketAddrs};
@@ -31,17 +31,13 @@ pub struct Login {
     pub password: Option<String>,
 }
 
-/// What a session is opened with.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SessionFlags {
-    pub auto_commit_sends: bool,
-    pub auto_commit_acks: bool,
-}
-
 /// An open connection with its one session.
 #[derive(Debug)]
 pub struct Connection {
-    incoming: Incoming,
+    machine: Machine,
+    /// The channel of the session.
+    pub channel: SessionChannel,
+    incoming: wire::Incoming,
     outgoing: Outgoing,
     url: BrokerUrl,
     login: Login,
@@ -67,20 +63,19 @@ impl From<Error> for NoSession {
 }
 
 impl Connection {
-    /// Tries the URL's endpoints in turn, as often as the URL allows, and opens a session. Returns the session's
-    /// channel too.
+    /// Tries the URL's endpoints in turn, as often as the URL allows, and opens a session.
     ///
     /// # Errors
     /// No endpoint is reachable, or the broker refuses the session.
-    pub fn open(url: &BrokerUrl, login: &Login, flags: SessionFlags) -> Result<(Self, i64), Error> {
-        Self::dial(url, login, flags, &url.endpoints, url.initial_attempts)
+    pub fn open(url: &BrokerUrl, login: &Login, mode: Mode) -> Result<Self, Error> {
+        Self::dial(url, login, mode, &url.endpoints, url.initial_attempts)
     }
 
     /// Reconnects to the broker or its backup.
     ///
     /// # Errors
     /// As [`Connection::open`], after as many rounds as the URL allows.
-    pub fn again(&self, flags: SessionFlags) -> Result<(Self, i64), Error> {
+    pub fn again(&self, mode: Mode) -> Result<Self, Error> {
         let mut places = vec![self.endpoint.clone()];
         let known = self.topology.endpoints().filter(|_| self.url.ha);
         for place in known.chain(&self.url.endpoints) {
@@ -89,22 +84,22 @@ impl Connection {
             }
         }
         let attempts = self.url.reconnect_attempts;
-        Self::dial(&self.url, &self.login, flags, &places, attempts)
+        Self::dial(&self.url, &self.login, mode, &places, attempts)
     }
 
     fn dial(
         url: &BrokerUrl,
         login: &Login,
-        flags: SessionFlags,
+        mode: Mode,
         places: &[Endpoint],
         attempts: i32,
-    ) -> Result<(Self, i64), Error> {
+    ) -> Result<Self, Error> {
         let mut pause = url.retry_interval;
         let mut round = 1;
         loop {
             let mut reasons = Vec::new();
             for place in places {
-                match Self::follow(url, login, flags, place) {
+                match Self::follow(url, login, mode, place) {
                     Ok(open) => return Ok(open),
                     Err(error @ (Error::Refused { .. } | Error::UnexpectedResponse(_))) => {
                         return Err(error);
@@ -124,17 +119,12 @@ impl Connection {
     }
 
     /// Connects to `place` and follows its redirects.
-    fn follow(
-        url: &BrokerUrl,
-        login: &Login,
-        flags: SessionFlags,
-        place: &Endpoint,
-    ) -> Result<(Self, i64), Error> {
+    fn follow(url: &BrokerUrl, login: &Login, mode: Mode, place: &Endpoint) -> Result<Self, Error> {
         let deadline = Instant::now() + url.call_timeout;
         let mut place = place.clone();
         let mut hops = 0;
         loop {
-            match Self::at(url, login, flags, &place) {
+            match Self::at(url, login, mode, &place) {
                 Ok(open) => return Ok(open),
                 Err(NoSession::Failed(Error::Lost(why))) if hops > 0 => {
                     let why = format!("{} and redirected to {place}: {why}", Error::NOT_ACTIVE);
@@ -158,101 +148,74 @@ impl Connection {
         }
     }
 
-    fn at(
-        url: &BrokerUrl,
-        login: &Login,
-        flags: SessionFlags,
-        place: &Endpoint,
-    ) -> Result<(Self, i64), NoSession> {
+    fn at(url: &BrokerUrl, login: &Login, mode: Mode, place: &Endpoint) -> Result<Self, NoSession> {
         let tls = url.tls.as_ref().map(|tls| session(tls, &place.host));
         let (incoming, outgoing) = split(dial(place)?, tls.transpose()?)?;
-        // Everything at once: nothing in it depends on an answer.
-        let mut first = BytesMut::from(&Dialect::Artemis.handshake()[..]);
-        let subscribe = Packet::SubscribeTopology(SubscribeTopology {
-            cluster_connection: false,
-            client_version: Form(Some(VERSION.number())),
-        });
-        ping(url.connection_ttl).encode(channel::CONTROL, VERSION, &mut first);
-        subscribe.encode(channel::CONTROL, VERSION, &mut first);
+        // The request for the session goes with the handshake. A passive broker then redirects this client instead of
+        // relaying it.
+        let mut first = Segments::default();
+        let machine = Machine::connect(url, &mut first);
+        let options = session_options(url, login, mode);
+        let channel = machine.lock().create_session(options, NOW, &mut first);
+        outgoing.write(&mut first)?;
         let mut connection = Self {
+            _heartbeat: Heartbeat::start(machine.clone(), outgoing.clone(), url.connection_ttl),
+            machine,
+            channel,
             incoming,
-            _heartbeat: Heartbeat::start(outgoing.clone(), url.connection_ttl),
             outgoing,
             url: url.clone(),
             login: login.clone(),
             endpoint: place.clone(),
             topology: Topology::default(),
         };
-        let session = connection.create_session(flags, first)?;
-        Ok((connection, session))
+        connection.await_session()?;
+        Ok(connection)
     }
 
-    /// Sends the request together with `first`. A passive broker then redirects this client instead of relaying it.
-    fn create_session(
-        &mut self,
-        flags: SessionFlags,
-        mut first: BytesMut,
-    ) -> Result<i64, NoSession> {
-        let session = channel::FIRST_OF_SESSIONS;
-        let request = CreateSession {
-            name: Ids::new().next().to_string(),
-            channel: session,
-            version: VERSION.number(),
-            username: self.login.user.clone().or_else(|| self.url.user.clone()),
-            password: self
-                .login
-                .password
-                .clone()
-                .or_else(|| self.url.password.clone()),
-            large_message_size_min: i32::try_from(self.url.large_from).unwrap_or(i32::MAX),
-            xa: false,
-            auto_commit_sends: flags.auto_commit_sends,
-            auto_commit_acks: flags.auto_commit_acks,
-            confirmation_window: -1,
-            pre_acknowledge: false,
-            default_address: None,
-            client_id: Form(None),
-        };
-        Packet::CreateSession(Box::new(request)).encode(channel::SESSION, VERSION, &mut first);
-        self.outgoing.write(&first)?;
+    fn await_session(&mut self) -> Result<(), NoSession> {
         let until = Instant::now() + self.url.call_timeout;
         loop {
-            let Some((on, packet, _)) = self.read(Some(until))? else {
-                return Err(Error::TimedOut(self.url.call_timeout).into());
-            };
-            match packet {
-                Packet::CreateSessionResponse(_) => return Ok(session),
-                Packet::DisconnectV3(disconnect) => return Err(redirect(&disconnect)),
-                Packet::Exception(no) if no.code == code::SESSION_CREATION_REJECTED => {
+            match self.read(Some(until))? {
+                None => return Err(Error::TimedOut(self.url.call_timeout).into()),
+                Some(Incoming::Session(_, Ok(()))) => return Ok(()),
+                Some(Incoming::Session(_, Err(no)))
+                    if no.code == code::SESSION_CREATION_REJECTED =>
+                {
                     return Err(NoSession::Starting);
                 }
-                Packet::Exception(no) if on == channel::SESSION => {
-                    return Err(Error::refused(no).into());
-                }
-                _ => {}
+                Some(Incoming::Session(_, Err(no))) => return Err(Error::refused(no).into()),
+                Some(Incoming::Disconnect(departure)) => return Err(redirect(&departure)),
+                Some(_) => {}
             }
         }
     }
 
-    /// The next packet with its channel and its cost in credit; `None` if none arrived by `until`. Topology updates are
-    /// applied.
+    /// The next thing that the broker sends; `None` if nothing arrived by `until`.
     ///
     /// # Errors
-    /// The connection is lost, or the frame is malformed.
-    pub fn read(&mut self, until: Option<Instant>) -> Result<Option<(i64, Packet, usize)>, Error> {
-        let Some(frame) = self.incoming.next(until)? else {
-            return Ok(None);
-        };
-        let packet = Packet::decode(&frame, VERSION)?;
-        if let Packet::ClusterTopology(update) = &packet {
-            self.topology.apply(update);
+    /// The connection is lost, or a frame is malformed.
+    pub fn read(&mut self, until: Option<Instant>) -> Result<Option<Incoming>, Error> {
+        loop {
+            let incoming = self.read_buffered()?;
+            if incoming.is_some() || !self.incoming.fill(until)? {
+                return Ok(incoming);
+            }
         }
-        Ok(Some((frame.channel, packet, frame.size())))
     }
 
-    /// Whether a packet could be read without waiting.
-    pub fn has_more(&self) -> bool {
-        self.incoming.has_more()
+    /// Like [`Connection::read`], for what has been read from the socket already. Topology updates are applied.
+    pub fn read_buffered(&mut self) -> Result<Option<Incoming>, Error> {
+        let incoming = self.machine.lock().next(NOW, self.incoming.input())?;
+        if let Some(Incoming::Topology(update)) = &incoming {
+            self.topology.apply(update);
+        }
+        Ok(incoming)
+    }
+
+    /// The protocol state machine.
+    pub const fn machine(&self) -> &Machine {
+        &self.machine
     }
 
     /// The end that is written to.
@@ -271,8 +234,21 @@ impl Connection {
     }
 }
 
-fn redirect(disconnect: &DisconnectV3) -> NoSession {
-    let target = disconnect.target_connector.as_ref().and_then(endpoint);
+fn session_options(url: &BrokerUrl, login: &Login, mode: Mode) -> SessionOptions {
+    SessionOptions {
+        name: Ids::new().next().to_string(),
+        credentials: Credentials {
+            user: login.user.clone().or_else(|| url.user.clone()),
+            password: login.password.clone().or_else(|| url.password.clone()),
+        },
+        is_transacted: mode == Mode::Transacted,
+        large_message_size_min: url.large_from as u64,
+        ..SessionOptions::default()
+    }
+}
+
+fn redirect(departure: &Departure) -> NoSession {
+    let target = departure.target_connector.as_ref().and_then(endpoint);
     target.map_or_else(
         || Error::Lost(format!("{} and named no other broker", Error::NOT_ACTIVE)).into(),
         NoSession::Redirect,

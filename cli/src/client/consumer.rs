@@ -5,9 +5,8 @@ use super::Error;
 use super::session::Session;
 use bytes::{Bytes, BytesMut};
 use flate2::read::ZlibDecoder;
-use hind_core::codec::packet::consumer::{
-    CloseConsumer, ConsumerCredits, CreateConsumer, ForceDelivery,
-};
+use hind_core::client::ConsumerWindow;
+use hind_core::codec::packet::consumer::{CloseConsumer, CreateConsumer, ForceDelivery};
 use hind_core::codec::{Head, Packet, Since, Value};
 use std::borrow::Cow;
 use std::io::Read;
@@ -64,8 +63,7 @@ pub struct Consumer {
     id: i64,
     options: ConsumerOptions,
     generation: u32,
-    /// Credit to be given back, in bytes.
-    spent: usize,
+    window: ConsumerWindow,
     /// Parts of the last message are still to come.
     parts: bool,
     marks: i64,
@@ -81,7 +79,7 @@ impl Consumer {
             id: i64::from(session.next_id()),
             options,
             generation: 0,
-            spent: 0,
+            window: ConsumerWindow::new(session.url().consumer_window),
             parts: false,
             marks: 0,
         };
@@ -90,7 +88,6 @@ impl Consumer {
     }
 
     fn create(&mut self, session: &mut Session) -> Result<(), Error> {
-        let window = session.url().consumer_window;
         session.ask(&Packet::CreateConsumer(CreateConsumer {
             id: self.id,
             queue: self.options.queue.as_str().into(),
@@ -100,17 +97,13 @@ impl Consumer {
             priority: Since(Some(0)),
         }))?;
         self.generation = session.generation();
-        self.spent = 0;
+        self.window = ConsumerWindow::new(session.url().consumer_window);
         self.parts = false;
-        // A window of 0 means one message at a time; here it is a small one.
-        self.grant(session, if window == 0 { 1 } else { window })
+        self.grant(session, self.window.initial())
     }
 
     fn grant(&self, session: &mut Session, credits: i32) -> Result<(), Error> {
-        session.send(&Packet::ConsumerCredits(ConsumerCredits {
-            consumer_id: self.id,
-            credits,
-        }))
+        session.put(|client, channel, out| client.grant(channel, self.id, credits, out))
     }
 
     /// The next message; `None` if none arrived in time. Without a timeout it waits indefinitely.
@@ -265,17 +258,8 @@ impl Consumer {
     }
 
     fn spend(&mut self, session: &mut Session, size: usize) -> Result<(), Error> {
-        let window = session.url().consumer_window;
-        let Ok(window_bytes) = usize::try_from(window) else {
-            return Ok(());
-        };
-        self.spent += size;
-        if self.spent >= window_bytes / 2 {
-            let credits = i32::try_from(self.spent).unwrap_or(i32::MAX);
-            self.spent = 0;
-            self.grant(session, credits)?;
-        }
-        Ok(())
+        let credits = self.window.spend(size);
+        credits.map_or(Ok(()), |credits| self.grant(session, credits))
     }
 
     /// Closes it; what was not acknowledged goes back to the queue.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The errors of the Core client.
 
-use hind_core::codec::Malformed;
+use hind_core::client::Failure;
 use hind_core::codec::packet::connection::{Exception, code};
 use std::fmt;
 use std::time::Duration;
@@ -56,9 +56,12 @@ impl Error {
     }
 }
 
-impl From<Malformed> for Error {
-    fn from(malformed: Malformed) -> Self {
-        Self::UnexpectedResponse(malformed.to_string())
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Malformed(malformed) => Self::UnexpectedResponse(malformed.to_string()),
+            Failure::Silent(time) | Failure::NoReply(time) => Self::TimedOut(time),
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A blocking client of the Core protocol for commands. Its only background activity is the heartbeat.
+//! A blocking client of the Core protocol for commands: sockets, retries and buffers around [`hind_core::client::Client`].
+//! Its only background activity is the heartbeat.
 //!
 //! ```text
 //! BrokerUrl ─▶ Connection ─▶ Session ─┬─▶ Producer    credit, outstanding responses, large messages
@@ -17,6 +18,7 @@ mod destination;
 mod error;
 mod filter;
 mod heartbeat;
+mod machine;
 pub(crate) mod managed;
 mod management;
 mod members;

@@ -2,78 +2,38 @@
 //! A session split in two for measurements: one thread sends, another receives each response as soon as it arrives.
 
 use super::connection::Connection;
-use super::session::{Credit, Session};
-use super::wire::{Outgoing, VERSION};
+use super::machine::{Machine, NOW};
+use super::session::Session;
+use super::wire::Outgoing;
 use super::{Error, OutgoingMessage};
-use bytes::BytesMut;
+use hind_core::client::{Incoming, SessionChannel};
 use hind_core::codec::packet::connection::code;
-use hind_core::codec::packet::producer::{ProducerCredits, Send};
-use hind_core::codec::packet::transaction::Commit;
-use hind_core::codec::{Message, Packet, Since};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use hind_core::codec::{Message, Packet};
+use hind_model::protocol::Segments;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar, PoisonError};
 
 /// Frames are sent when so much has come together, in bytes, or when [`Sending::flush`] says so.
 const WRITE_FROM: usize = 32 << 10;
 
-/// The producer credit of each address, shared by both threads.
+/// Wakes a sender that waits for credit. It is used with the machine's lock.
 #[derive(Debug, Default)]
-struct Credits {
-    addresses: Mutex<BTreeMap<String, Credit>>,
+struct CreditSignal {
     changed: Condvar,
-}
-
-impl Credits {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Credit>> {
-        self.addresses
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// See [`Credit::wanted`].
-    fn wanted(&self, address: &str, size: i64, window: i64) -> Option<i32> {
-        let mut addresses = self.lock();
-        if !addresses.contains_key(address) {
-            addresses.insert(address.to_owned(), Credit::default());
-        }
-        addresses.get_mut(address)?.wanted(size, window)
-    }
-
-    /// Takes so much; if there is less it waits, or returns false.
-    fn take(&self, address: &str, size: i64, wait: bool) -> Result<bool, Error> {
-        let mut addresses = self.lock();
-        loop {
-            let credit = addresses.entry(address.to_owned()).or_default();
-            if credit.refused {
-                return Err(Error::Refused {
-                    code: code::ADDRESS_FULL,
-                    message: format!(
-                        "The address {address} is full, or the connection to the broker is lost"
-                    ),
-                });
-            }
-            if credit.granted >= size {
-                credit.granted -= size;
-                return Ok(true);
-            }
-            if !wait {
-                return Ok(false);
-            }
-            let waited = self.changed.wait(addresses);
-            addresses = waited.unwrap_or_else(PoisonError::into_inner);
-        }
-    }
+    /// The receiving side has failed, so no more credit arrives.
+    has_failed: AtomicBool,
 }
 
 /// The sending side of a split session.
 #[derive(Debug)]
 pub struct Sending {
     outgoing: Outgoing,
-    channel: i64,
-    out: BytesMut,
-    correlation: i64,
-    credits: Arc<Credits>,
-    window: i64,
+    machine: Machine,
+    channel: SessionChannel,
+    out: Segments,
+    signal: Arc<CreditSignal>,
+    /// The producer window; `None`: no flow control.
+    window: Option<u64>,
 }
 
 /// The receiving side of a split session: one response for each [`Sending::send`], [`Sending::commit`] and
@@ -81,7 +41,7 @@ pub struct Sending {
 #[derive(Debug)]
 pub struct Responses {
     connection: Connection,
-    credits: Arc<Credits>,
+    signal: Arc<CreditSignal>,
 }
 
 impl Session {
@@ -91,25 +51,18 @@ impl Session {
     /// What was still to be sent cannot be.
     pub fn split(mut self) -> Result<(Sending, Responses), Error> {
         self.flush()?;
-        let window = i64::from(self.url().producer_window);
-        let (connection, channel) = self.into_connection();
-        let credits = Arc::new(Credits::default());
+        let window = u64::try_from(self.url().producer_window).ok();
+        let connection = self.into_connection();
+        let signal = Arc::new(CreditSignal::default());
         let sending = Sending {
             outgoing: connection.outgoing().clone(),
-            channel,
-            out: BytesMut::new(),
-            // Far from those that the session has used.
-            correlation: i64::MIN / 2,
-            credits: Arc::clone(&credits),
+            machine: connection.machine().clone(),
+            channel: connection.channel,
+            out: Segments::default(),
+            signal: Arc::clone(&signal),
             window,
         };
-        Ok((
-            sending,
-            Responses {
-                connection,
-                credits,
-            },
-        ))
+        Ok((sending, Responses { connection, signal }))
     }
 }
 
@@ -120,18 +73,13 @@ impl Sending {
     /// The connection is gone, or the address is full and says so.
     pub fn send(&mut self, address: &str, message: OutgoingMessage) -> Result<(), Error> {
         let size = message.body.len() + message.head.encoded_len() + 4;
-        self.obtain_credit(address, i64::try_from(size).unwrap_or(i64::MAX))?;
-        let correlation = Since(Some(self.next_correlation()));
-        let packet = Packet::Send(Send {
-            message: Message {
-                body: message.body,
-                head: message.head,
-            },
-            requires_response: true,
-            correlation,
-            sender: Since(Some(0)),
-        });
-        self.put(&packet)
+        self.obtain_credit(address, size)?;
+        let OutgoingMessage { head, body } = message;
+        let message = Message { body, head };
+        self.machine
+            .lock()
+            .send_message(self.channel, message, 0, true, &mut self.out);
+        self.flush_if_full()
     }
 
     /// Everything since the last time happens.
@@ -139,8 +87,8 @@ impl Sending {
     /// # Errors
     /// The connection is gone.
     pub fn commit(&mut self) -> Result<(), Error> {
-        let correlation = Since(Some(self.next_correlation()));
-        self.put(&Packet::Commit(Commit { correlation }))
+        self.machine.lock().commit(self.channel, NOW, &mut self.out);
+        self.flush_if_full()
     }
 
     /// Closes the session.
@@ -148,7 +96,10 @@ impl Sending {
     /// # Errors
     /// The connection is lost.
     pub fn close(&mut self) -> Result<(), Error> {
-        self.put(&Packet::CloseSession(()))?;
+        let close = Packet::CloseSession(());
+        self.machine
+            .lock()
+            .request(self.channel, &close, NOW, &mut self.out);
         self.flush()
     }
 
@@ -157,42 +108,45 @@ impl Sending {
     /// # Errors
     /// The connection is gone.
     pub fn flush(&mut self) -> Result<(), Error> {
-        if self.out.is_empty() {
-            return Ok(());
-        }
-        let written = self.outgoing.write(&self.out);
-        self.out.clear();
-        written
+        self.outgoing.write(&mut self.out)
     }
 
-    fn put(&mut self, packet: &Packet) -> Result<(), Error> {
-        packet.encode(self.channel, VERSION, &mut self.out);
+    fn flush_if_full(&mut self) -> Result<(), Error> {
         if self.out.len() >= WRITE_FROM {
             return self.flush();
         }
         Ok(())
     }
 
-    const fn next_correlation(&mut self) -> i64 {
-        self.correlation -= 1;
-        self.correlation
-    }
-
-    fn obtain_credit(&mut self, address: &str, size: i64) -> Result<(), Error> {
-        if self.window < 0 {
+    fn obtain_credit(&mut self, address: &str, size: usize) -> Result<(), Error> {
+        let Some(window) = self.window else {
             return Ok(());
+        };
+        let mut client = self.machine.lock();
+        client.request_credit(self.channel, address, size, window, &mut self.out);
+        loop {
+            let credit = client.credit(self.channel, address);
+            if credit.is_refused || self.signal.has_failed.load(Ordering::Relaxed) {
+                return Err(Error::Refused {
+                    code: code::ADDRESS_FULL,
+                    message: format!(
+                        "The address {address} is full, or the connection to the broker is lost"
+                    ),
+                });
+            }
+            if credit.balance >= size as i64 {
+                client.spend_credit(self.channel, address, size);
+                return Ok(());
+            }
+            if self.out.is_empty() {
+                let woken = self.signal.changed.wait(client);
+                client = woken.unwrap_or_else(PoisonError::into_inner);
+            } else {
+                drop(client);
+                self.outgoing.write(&mut self.out)?;
+                client = self.machine.lock();
+            }
         }
-        if let Some(credits) = self.credits.wanted(address, size, self.window) {
-            self.put(&Packet::RequestProducerCredits(ProducerCredits {
-                credits,
-                address: address.into(),
-            }))?;
-        }
-        if self.credits.take(address, size, false)? {
-            return Ok(());
-        }
-        self.flush()?;
-        self.credits.take(address, size, true).map(drop)
     }
 }
 
@@ -204,40 +158,27 @@ impl Responses {
     pub fn next(&mut self) -> Result<(), Error> {
         let answer = self.answer();
         if answer.is_err() {
-            // Wake a sender that waits for credit.
-            let mut addresses = self.credits.lock();
-            addresses
-                .values_mut()
-                .for_each(|credit| credit.refused = true);
-            self.credits.changed.notify_all();
+            // With the lock, so that a sender cannot miss it between its check and its wait.
+            let _client = self.connection.machine().lock();
+            self.signal.has_failed.store(true, Ordering::Relaxed);
+            self.signal.changed.notify_all();
         }
         answer
     }
 
     fn answer(&mut self) -> Result<(), Error> {
         loop {
-            let Some((_, packet, _)) = self.connection.read(None)? else {
-                continue;
-            };
-            match packet {
-                Packet::NullResponse(_) => return Ok(()),
-                Packet::Exception(no) => return Err(Error::refused(no)),
-                Packet::DisconnectV3(_) => {
+            match self.connection.read(None)? {
+                Some(Incoming::Outcome(.., outcome)) => return outcome.map_err(Error::refused),
+                Some(Incoming::Reply(_, reply)) => return reply.map(drop).map_err(Error::refused),
+                Some(Incoming::Disconnect(_)) => {
                     return Err(Error::Lost(
                         "The broker has closed the connection".to_owned(),
                     ));
                 }
-                Packet::ProducerCredits(credits) => self.grant(&credits, false),
-                Packet::ProducerFailCredits(credits) => self.grant(&credits, true),
+                Some(Incoming::Credit(_)) => self.signal.changed.notify_all(),
                 _ => {}
             }
         }
-    }
-
-    fn grant(&self, credits: &ProducerCredits, refused: bool) {
-        if let Some(credit) = self.credits.lock().get_mut(&credits.address.0) {
-            credit.take(credits, refused);
-        }
-        self.credits.changed.notify_all();
     }
 }

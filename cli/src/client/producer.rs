@@ -5,10 +5,8 @@ use super::session::Session;
 use super::{Error, OutgoingMessage};
 use bytes::Bytes;
 use hind_core::codec::packet::connection::code;
-use hind_core::codec::packet::producer::{
-    CreateProducer, ProducerCredits, RemoveProducer, Send, SendContinuation, SendLarge,
-};
-use hind_core::codec::{Head, Message, Packet, Since};
+use hind_core::codec::packet::producer::{CreateProducer, RemoveProducer};
+use hind_core::codec::{Head, Message, Packet};
 use std::io::Read;
 use std::time::{Duration, Instant};
 
@@ -64,21 +62,10 @@ impl Producer {
         while let Err(failure) = self.obtain_credit(session, size) {
             session.recover(failure)?;
         }
-        let correlation = confirmed.map(|_| session.next_correlation());
-        let packet = Packet::Send(Send {
-            message: Message {
-                body: message.body,
-                head: message.head,
-            },
-            requires_response: confirmed.is_some(),
-            correlation: Since(Some(correlation.unwrap_or(0))),
-            sender: Since(Some(self.id)),
-        });
-        let sent = match correlation {
-            Some(correlation) => session.send_confirmed(&packet, correlation),
-            None => session.send(&packet),
-        };
-        if let Err(failure) = sent {
+        let OutgoingMessage { head, body } = message;
+        if let Err(failure) =
+            session.send_message(Message { body, head }, self.id, confirmed.is_some())
+        {
             session.recover(failure)?;
         }
         self.confirm(session, confirmed)
@@ -111,7 +98,7 @@ impl Producer {
         body: &mut dyn Read,
         confirmed: Option<usize>,
     ) -> Result<(), Error> {
-        session.send(&Packet::SendLarge(SendLarge { head: head.clone() }))?;
+        session.put(|client, channel, out| client.send_head(channel, head.clone(), out))?;
         let mut total = 0;
         let mut part = read_part(body)?;
         loop {
@@ -119,24 +106,15 @@ impl Producer {
             total += part.len() as i64;
             let last = next.is_empty();
             self.obtain_credit(session, part.len())?;
-            let correlation = session.next_correlation();
             let answered = last && confirmed.is_some();
-            let packet = Packet::SendContinuation(SendContinuation {
-                body: part,
-                total: last.then_some(size.unwrap_or(total)),
-                requires_response: answered,
-                correlation: Since(Some(if answered { correlation } else { 0 })),
-                sender: Since(Some(self.id)),
-            });
-            if !last {
-                session.send(&packet)?;
-                part = next;
-            } else if answered {
-                session.send_confirmed(&packet, correlation)?;
-                return session.confirm(0);
-            } else {
-                return session.send(&packet);
+            let sent = (part, last.then_some(size.unwrap_or(total)));
+            session.send_tracked(None, |client, channel, out| {
+                client.send_part(channel, sent, self.id, answered, out)
+            })?;
+            if last {
+                return if answered { session.confirm(0) } else { Ok(()) };
             }
+            part = next;
         }
     }
 
@@ -145,21 +123,16 @@ impl Producer {
         if self.generation != session.generation() {
             self.announce(session)?;
         }
-        let window = i64::from(session.url().producer_window);
-        if window < 0 {
+        let Ok(window) = u64::try_from(session.url().producer_window) else {
             return Ok(());
-        }
-        let size = i64::try_from(size).unwrap_or(i64::MAX);
-        let credit = session.credit(&self.address);
-        if let Some(wanted) = credit.wanted(size, window) {
-            session.send(&Packet::RequestProducerCredits(ProducerCredits {
-                credits: wanted,
-                address: self.address.as_str().into(),
-            }))?;
-        }
+        };
+        let address = &self.address;
+        session.put(|client, channel, out| {
+            client.request_credit(channel, address, size, window, out)
+        })?;
         let mut warned = false;
-        while session.credit(&self.address).granted < size {
-            if session.credit(&self.address).refused {
+        while session.credit(address).balance < size as i64 {
+            if session.credit(address).is_refused {
                 return Err(self.full());
             }
             let until = (!warned).then(|| Instant::now() + BLOCKED);
@@ -171,8 +144,7 @@ impl Producer {
                 );
             }
         }
-        session.credit(&self.address).granted -= size;
-        Ok(())
+        session.put(|client, channel, _| client.spend_credit(channel, address, size))
     }
 
     fn full(&self) -> Error {

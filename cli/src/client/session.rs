@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A Core session: requests and responses, with a buffer for other packets that arrive meanwhile.
 
-use super::connection::{Connection, Login, SessionFlags};
-use super::wire::VERSION;
+use super::connection::{Connection, Login};
+use super::machine::NOW;
 use super::{BrokerUrl, Error};
 use crate::terminal;
-use bytes::{Bytes, BytesMut};
-use hind_core::codec::packet::connection::{Exception, NullResponse};
+use hind_core::client::{Client, Incoming, ProducerCredit, Sequence, SessionChannel};
+use hind_core::codec::packet::connection::{Exception, code};
 use hind_core::codec::packet::consumer::Acknowledge;
-use hind_core::codec::packet::producer::ProducerCredits;
 use hind_core::codec::packet::session::AddMetadataConfirmed;
-use hind_core::codec::packet::transaction::Commit;
-use hind_core::codec::{Packet, Since};
+use hind_core::codec::{Message, Packet};
+use hind_model::protocol::Segments;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Instant;
 
@@ -27,63 +26,17 @@ pub enum Mode {
     Transacted,
 }
 
-impl Mode {
-    const fn flags(self) -> SessionFlags {
-        let auto = matches!(self, Self::AutoCommit);
-        SessionFlags {
-            auto_commit_sends: auto,
-            auto_commit_acks: auto,
-        }
-    }
-}
-
-/// The producer credit for one address.
-#[derive(Debug, Default, Clone, Copy)]
-pub(super) struct Credit {
-    /// In bytes.
-    pub granted: i64,
-    /// Asked for, and not answered yet.
-    pub requested: i64,
-    /// The address is full, and its policy is to say so.
-    pub refused: bool,
-}
-
-impl Credit {
-    /// How much to ask for before sending `size`, so that there is always half a window left; in bytes. What a broker gives
-    /// beyond what it was asked for widens the window.
-    pub fn wanted(&mut self, size: i64, window: i64) -> Option<i32> {
-        if self.granted + self.requested >= size + window / 2 {
-            return None;
-        }
-        let wanted = size.max(window / 2) - self.requested;
-        let wanted = i32::try_from(wanted).unwrap_or(i32::MAX);
-        self.requested += i64::from(wanted);
-        Some(wanted)
-    }
-
-    /// An answer to a request for more.
-    pub fn take(&mut self, credits: &ProducerCredits, refused: bool) {
-        let credits = i64::from(credits.credits);
-        self.requested -= credits;
-        if refused {
-            self.refused = true;
-        } else {
-            self.granted += credits;
-        }
-    }
-}
-
 /// A message whose answer is still to come.
 #[derive(Debug)]
 struct Unconfirmed {
-    correlation: i64,
-    /// To be sent again over another connection; empty if that is not wanted.
-    frame: Bytes,
+    sequence: Sequence,
+    /// The message and its producer, to be sent again over another connection; `None` if that is not wanted or possible.
+    again: Option<(Message, i32)>,
 }
 
 /// The outcome of one read.
 enum Arrival {
-    Answer(Packet),
+    Answer(Result<Packet, Exception>),
     Buffered,
     /// Nothing came in time.
     None,
@@ -91,25 +44,22 @@ enum Arrival {
 
 /// A session with a connection of its own.
 ///
-/// *Invariant*: everything in `unconfirmed` was sent in this order and carries falling correlations.
+/// *Invariant*: everything in `unconfirmed` was sent in this order.
 #[derive(Debug)]
 pub struct Session {
     connection: Connection,
-    channel: i64,
     mode: Mode,
     client_id: Option<String>,
     /// Counts reconnects. Producers and consumers of an earlier generation must be created again.
     generation: u32,
     deliveries: VecDeque<(Packet, usize)>,
-    credits: BTreeMap<String, Credit>,
     unconfirmed: VecDeque<Unconfirmed>,
     /// The first message that was refused.
     refusal: Option<Error>,
     confirmed: u64,
     acknowledged: BTreeMap<i64, i64>,
-    correlation: i64,
     next_id: i32,
-    out: BytesMut,
+    out: Segments,
 }
 
 impl Session {
@@ -118,22 +68,18 @@ impl Session {
     /// # Errors
     /// No broker is reachable at the URL, or it refuses the session.
     pub fn open(url: &BrokerUrl, login: &Login, mode: Mode) -> Result<Self, Error> {
-        let (connection, channel) = Connection::open(url, login, mode.flags())?;
         Ok(Self {
-            connection,
-            channel,
+            connection: Connection::open(url, login, mode)?,
             mode,
             client_id: None,
             generation: 0,
             deliveries: VecDeque::new(),
-            credits: BTreeMap::new(),
             unconfirmed: VecDeque::new(),
             refusal: None,
             confirmed: 0,
             acknowledged: BTreeMap::new(),
-            correlation: -1,
             next_id: 0,
-            out: BytesMut::new(),
+            out: Segments::default(),
         })
     }
 
@@ -165,8 +111,8 @@ impl Session {
     /// Commits the transaction.
     pub fn commit(&mut self) -> Result<(), Error> {
         self.write_acknowledgements();
-        let correlation = Since(Some(self.next_correlation()));
-        self.ask(&Packet::Commit(Commit { correlation })).map(drop)
+        self.put(|client, channel, out| client.commit(channel, NOW, out))?;
+        self.answer().map(drop)
     }
 
     /// Closes the session after the broker has processed everything.
@@ -189,13 +135,16 @@ impl Session {
     /// # Errors
     /// The broker refuses, is silent or gone.
     pub fn ask(&mut self, request: &Packet) -> Result<Packet, Error> {
-        self.send(request)?;
+        self.put(|client, channel, out| client.request(channel, request, NOW, out))?;
+        self.answer()
+    }
+
+    fn answer(&mut self) -> Result<Packet, Error> {
         let timeout = self.url().call_timeout;
         let until = Instant::now() + timeout;
         loop {
             match self.step(Some(until))? {
-                Arrival::Answer(Packet::Exception(no)) => return Err(Error::refused(no)),
-                Arrival::Answer(answer) => return Ok(answer),
+                Arrival::Answer(answer) => return answer.map_err(Error::refused),
                 Arrival::Buffered => {}
                 Arrival::None => return Err(Error::TimedOut(timeout)),
             }
@@ -204,7 +153,27 @@ impl Session {
 
     /// Buffers a packet that has no response; it is written when the buffer fills or with the next request.
     pub fn send(&mut self, packet: &Packet) -> Result<(), Error> {
-        packet.encode(self.channel, VERSION, &mut self.out);
+        self.put(|client, channel, out| client.send_packet(channel, packet, out))
+    }
+
+    /// Lets the machine append frames to the buffer, and writes that if it is full.
+    pub(super) fn put(
+        &mut self,
+        append: impl FnOnce(&mut Client, SessionChannel, &mut Segments),
+    ) -> Result<(), Error> {
+        self.encode(append);
+        self.write_if_full()
+    }
+
+    fn encode<T>(
+        &mut self,
+        append: impl FnOnce(&mut Client, SessionChannel, &mut Segments) -> T,
+    ) -> T {
+        let client = &mut self.connection.machine().lock();
+        append(client, self.connection.channel, &mut self.out)
+    }
+
+    fn write_if_full(&mut self) -> Result<(), Error> {
         if self.out.len() >= WRITE_FROM {
             self.write_out()?;
         }
@@ -223,98 +192,83 @@ impl Session {
     /// The connection is gone.
     pub fn wait(&mut self, until: Option<Instant>) -> Result<bool, Error> {
         match self.step(until)? {
-            Arrival::Answer(Packet::Exception(no)) => Err(Error::refused(no)),
+            Arrival::Answer(Err(no)) => Err(Error::refused(no)),
             Arrival::Answer(_) | Arrival::Buffered => Ok(true),
             Arrival::None => Ok(false),
         }
     }
 
     fn step(&mut self, until: Option<Instant>) -> Result<Arrival, Error> {
-        if !self.connection.has_more() {
+        let mut incoming = self.connection.read_buffered()?;
+        if incoming.is_none() {
             self.flush()?;
+            incoming = self.connection.read(until)?;
         }
-        let Some((channel, packet, size)) = self.connection.read(until)? else {
-            return Ok(Arrival::None);
-        };
-        Ok(match packet {
-            Packet::DisconnectV3(_) | Packet::DisconnectV2(_) | Packet::Disconnect(_) => {
+        match incoming {
+            None => return Ok(Arrival::None),
+            Some(Incoming::Reply(_, answer)) => return Ok(Arrival::Answer(answer)),
+            Some(Incoming::Disconnect(_)) => {
                 return Err(Error::Lost(
                     "The broker has closed the connection".to_owned(),
                 ));
             }
-            Packet::DisconnectConsumer(_) | Packet::DisconnectConsumerKill(_) => {
+            Some(Incoming::ConsumerClosed) => {
                 return Err(Error::Lost("The broker has closed the consumer".to_owned()));
             }
-            _ if channel != self.channel => Arrival::Buffered,
-            Packet::Receive(_) | Packet::ReceiveLarge(_) | Packet::ReceiveContinuation(_) => {
-                self.deliveries.push_back((packet, size));
-                Arrival::Buffered
+            Some(Incoming::Delivery(_, packet, size)) => self.deliveries.push_back((packet, size)),
+            Some(Incoming::Outcome(_, sequence, outcome)) => self.settle(sequence, outcome),
+            Some(_) => {}
+        }
+        Ok(Arrival::Buffered)
+    }
+
+    fn settle(&mut self, sequence: Sequence, outcome: Result<(), Exception>) {
+        let Some(at) = self
+            .unconfirmed
+            .iter()
+            .position(|it| it.sequence == sequence)
+        else {
+            return;
+        };
+        self.unconfirmed.remove(at);
+        match outcome {
+            Ok(()) => self.confirmed += 1,
+            Err(no) => {
+                self.refusal.get_or_insert_with(|| Error::refused(no));
             }
-            Packet::ProducerCredits(credits) => self.grant(&credits, false),
-            Packet::ProducerFailCredits(credits) => self.grant(&credits, true),
-            Packet::NullResponse(NullResponse { correlation }) if self.settle(correlation.0) => {
-                self.confirmed += 1;
-                Arrival::Buffered
-            }
-            Packet::Exception(no) if self.settle(no.correlation.0) => {
-                self.refuse(no);
-                Arrival::Buffered
-            }
-            answer => Arrival::Answer(answer),
+        }
+    }
+
+    /// The producer credit of an address.
+    pub(super) fn credit(&self, address: &str) -> ProducerCredit {
+        let client = self.connection.machine().lock();
+        client.credit(self.connection.channel, address)
+    }
+
+    /// Sends a message for the producer `sender`. If it is to be `confirmed`, it is sent again after a reconnect.
+    pub(super) fn send_message(
+        &mut self,
+        message: Message,
+        sender: i32,
+        confirmed: bool,
+    ) -> Result<(), Error> {
+        let again = (confirmed && self.is_resumable()).then(|| (message.clone(), sender));
+        self.send_tracked(again, |client, channel, out| {
+            client.send_message(channel, message, sender, confirmed, out)
         })
     }
 
-    /// Whether the answer is to a message.
-    fn settle(&mut self, correlation: Option<i64>) -> bool {
-        let sent = |sent: &Unconfirmed| Some(sent.correlation) == correlation;
-        match self.unconfirmed.iter().position(sent) {
-            Some(at) => self.unconfirmed.remove(at).is_some(),
-            None => false,
-        }
-    }
-
-    fn refuse(&mut self, no: Exception) {
-        self.refusal.get_or_insert_with(|| Error::refused(no));
-    }
-
-    fn grant(&mut self, credits: &ProducerCredits, refused: bool) -> Arrival {
-        let credit = self.credits.entry(credits.address.0.clone());
-        credit.or_default().take(credits, refused);
-        Arrival::Buffered
-    }
-
-    pub(super) fn credit(&mut self, address: &str) -> &mut Credit {
-        if !self.credits.contains_key(address) {
-            self.credits.insert(address.to_owned(), Credit::default());
-        }
-        self.credits
-            .get_mut(address)
-            .expect("it was just put there")
-    }
-
-    /// A falling number that marks a request.
-    pub(super) fn next_correlation(&mut self) -> i64 {
-        self.correlation -= 1;
-        self.correlation
-    }
-
-    /// Sends a packet whose answer carries that correlation, and goes on.
-    pub(super) fn send_confirmed(
+    /// Like [`Session::put`], for a send that may ask for an outcome.
+    pub(super) fn send_tracked(
         &mut self,
-        packet: &Packet,
-        correlation: i64,
+        again: Option<(Message, i32)>,
+        send: impl FnOnce(&mut Client, SessionChannel, &mut Segments) -> Option<Sequence>,
     ) -> Result<(), Error> {
-        let frame = if self.is_resumable() {
-            let mut frame = BytesMut::new();
-            packet.encode(self.channel, VERSION, &mut frame);
-            frame.freeze()
-        } else {
-            Bytes::new()
-        };
-        // Noted first: if it cannot be sent now, it is sent over the next connection.
-        self.unconfirmed
-            .push_back(Unconfirmed { correlation, frame });
-        self.send(packet)
+        // Noted before the write: if that fails, the message is sent over the next connection.
+        if let Some(sequence) = self.encode(send) {
+            self.unconfirmed.push_back(Unconfirmed { sequence, again });
+        }
+        self.write_if_full()
     }
 
     /// Waits until no more than so many messages are without an answer.
@@ -368,17 +322,12 @@ impl Session {
                 message_id,
                 requires_response: false,
             });
-            done.encode(self.channel, VERSION, &mut self.out);
+            self.encode(|client, channel, out| client.send_packet(channel, &done, out));
         }
     }
 
     fn write_out(&mut self) -> Result<(), Error> {
-        if self.out.is_empty() {
-            return Ok(());
-        }
-        let written = self.connection.outgoing().write(&self.out);
-        self.out.clear();
-        written
+        self.connection.outgoing().write(&mut self.out)
     }
 
     /// A number for a producer or a consumer.
@@ -387,9 +336,8 @@ impl Session {
         self.next_id
     }
 
-    /// Its connection, and its channel there.
-    pub(super) fn into_connection(self) -> (Connection, i64) {
-        (self.connection, self.channel)
+    pub(super) fn into_connection(self) -> Connection {
+        self.connection
     }
 
     /// The generation of the current connection.
@@ -448,47 +396,30 @@ impl Session {
     }
 
     fn reconnect(&mut self) -> Result<(), Error> {
-        let (connection, channel) = self.connection.again(self.mode.flags())?;
-        self.connection = connection;
-        self.channel = channel;
+        self.connection = self.connection.again(self.mode)?;
         self.generation += 1;
         // What was delivered and not acknowledged comes again.
         self.deliveries.clear();
         self.acknowledged.clear();
-        self.credits.clear();
-        self.out.clear();
+        self.out = Segments::default();
         if let Some(client_id) = self.client_id.clone() {
             self.identify(&client_id, true)?;
         }
-        for sent in &self.unconfirmed {
-            self.out.extend_from_slice(&sent.frame);
+        for sent in std::mem::take(&mut self.unconfirmed) {
+            let Some((message, sender)) = sent.again.clone() else {
+                self.refusal.get_or_insert_with(|| Error::Refused {
+                    code: code::LARGE_MESSAGE_INTERRUPTED,
+                    message: "The connection was lost before the broker confirmed a large message"
+                        .to_owned(),
+                });
+                continue;
+            };
+            let sequence = self.encode(|client, channel, out| {
+                client.send_message(channel, message, sender, true, out)
+            });
+            self.unconfirmed
+                .extend(sequence.map(|sequence| Unconfirmed { sequence, ..sent }));
         }
         self.write_out()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_broker_that_gives_more_than_it_is_asked_for_widens_the_window_once() {
-        const GIVEN: i32 = 524_288;
-        let mut credit = Credit::default();
-        let mut asked = Vec::new();
-        for _ in 0..10_000 {
-            if let Some(wanted) = credit.wanted(1_000, 65_536) {
-                asked.push(wanted);
-                let credits = ProducerCredits {
-                    credits: wanted.max(GIVEN),
-                    address: "q".into(),
-                };
-                credit.take(&credits, false);
-            }
-            credit.granted -= 1_000;
-            assert!((0..=2 * i64::from(GIVEN)).contains(&credit.granted));
-        }
-        assert_eq!(asked[0], 32_768);
-        assert!(asked[1..].iter().all(|wanted| *wanted == GIVEN));
     }
 }

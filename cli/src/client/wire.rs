@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reading and writing Core frames on a socket, with or without TLS.
+//! Reading from and writing to a socket, with or without TLS.
 
 use super::Error;
 use bytes::BytesMut;
-use hind_core::codec::{Frame, Packet, Version};
+use hind_model::protocol::Segments;
 use hind_tls::rustls::ClientConnection;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -15,9 +15,6 @@ const CHUNK: usize = 64 << 10;
 
 /// How long a broker may say nothing in the handshake of TLS.
 const HANDSHAKE: Duration = Duration::from_secs(10);
-
-/// The version this client speaks; a broker says the same or refuses.
-pub const VERSION: Version = Version::NEWEST;
 
 /// What both directions of TLS share. It is locked for as long as it takes to encrypt or decrypt, never while a socket is waited
 /// for.
@@ -31,8 +28,22 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// Sends frames that are encoded already.
-    pub fn write(&self, frames: &[u8]) -> Result<(), Error> {
+    /// Sends and removes all frames of `out`, with one write.
+    pub fn write(&self, out: &mut Segments) -> Result<(), Error> {
+        let length = out.len();
+        let Some(first) = out.pop() else {
+            return Ok(());
+        };
+        if out.is_empty() {
+            return self.write_frames(&first);
+        }
+        let mut frames = Vec::with_capacity(length);
+        let segments = std::iter::once(first).chain(std::iter::from_fn(|| out.pop()));
+        segments.for_each(|segment| frames.extend_from_slice(&segment));
+        self.write_frames(&frames)
+    }
+
+    fn write_frames(&self, frames: &[u8]) -> Result<(), Error> {
         let mut socket = self.socket.lock().unwrap_or_else(PoisonError::into_inner);
         let written = match &self.tls {
             None => socket.write_all(frames),
@@ -42,13 +53,6 @@ impl Outgoing {
             }
         };
         written.map_err(|error| lost(&error))
-    }
-
-    /// Sends one packet.
-    pub fn write_packet(&self, packet: &Packet, channel: i64) -> Result<(), Error> {
-        let mut frame = BytesMut::new();
-        packet.encode(channel, VERSION, &mut frame);
-        self.write(&frame)
     }
 }
 
@@ -118,28 +122,13 @@ pub fn split(
 }
 
 impl Incoming {
-    /// Whether a whole frame is here already.
-    pub fn has_more(&self) -> bool {
-        let length = Frame::length(&self.input, usize::MAX);
-        // A malformed frame counts as present, so that the next read reports it.
-        length.map_or(true, |length| {
-            length.is_some_and(|length| length <= self.input.len())
-        })
+    /// The bytes that have arrived and are not consumed.
+    pub const fn input(&mut self) -> &mut BytesMut {
+        &mut self.input
     }
 
-    /// The next frame; `None`: it did not come until then.
-    pub fn next(&mut self, until: Option<Instant>) -> Result<Option<Frame>, Error> {
-        loop {
-            if let Some(frame) = Frame::take(&mut self.input, usize::MAX)? {
-                return Ok(Some(frame));
-            }
-            if !self.fill(until)? {
-                return Ok(None);
-            }
-        }
-    }
-
-    fn fill(&mut self, until: Option<Instant>) -> Result<bool, Error> {
+    /// Waits for more input; `false`: `until` has passed.
+    pub fn fill(&mut self, until: Option<Instant>) -> Result<bool, Error> {
         let left = until.map(|until| until.saturating_duration_since(Instant::now()));
         if left.is_some_and(|left| left.is_zero()) {
             return Ok(false);
