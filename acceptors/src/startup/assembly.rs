@@ -177,6 +177,7 @@ pub(crate) fn outgoing(options: &BrokerOptions) -> hind_core::outgoing::Options 
         .map(|it| it.reach.as_slice().into());
     hind_core::outgoing::Options {
         reach: reach.unwrap_or_default(),
+        embedding: Some(hind_amqp::embedding()),
         ..Default::default()
     }
 }

@@ -207,12 +207,15 @@ impl Client {
     }
 
     fn note_topology(&mut self, update: &ClusterTopology, now: Instant) {
+        let Some(member) = update.member.as_ref().filter(|_| self.awaits_topology) else {
+            return;
+        };
         if self.sessions.is_empty() {
             // An older broker refuses a session of a newer version.
             let stated = update.server_version.0.map(Version::spoken_with);
             self.version = stated.map_or(UNSTATED_VERSION, |it| it.max(UNSTATED_VERSION));
         }
-        if self.awaits_topology && update.member.as_ref().is_some_and(|it| it.last) {
+        if member.last {
             self.awaits_topology = false;
             self.liveness.answered(now);
         }

@@ -57,6 +57,8 @@ pub struct SessionOptions {
 pub(super) struct Session {
     /// The broker has answered the request for the session.
     is_answered: bool,
+    /// That answer was no refusal.
+    is_created: bool,
     /// The number of requests that wait for a reply.
     requests: usize,
     last_sequence: i64,
@@ -169,6 +171,13 @@ impl Client {
         self.send_packet(session, &Packet::ConsumerCredits(credits), out);
     }
 
+    /// Closes all sessions without waiting for the replies, just before the connection is closed.
+    pub fn close_sessions(&self, out: &mut Segments) {
+        for index in (0..self.sessions.len()).filter(|it| self.sessions[*it].is_created) {
+            self.send_packet(SessionChannel(index), &Packet::CloseSession(()), out);
+        }
+    }
+
     /// Handles a packet on channel 1, where sessions are answered in the order of their requests.
     pub(super) fn handle_creation(&mut self, packet: Packet, now: Instant) -> Option<Incoming> {
         let result = match packet {
@@ -178,6 +187,7 @@ impl Client {
         };
         let index = self.sessions.iter().position(|it| !it.is_answered)?;
         self.sessions[index].is_answered = true;
+        self.sessions[index].is_created = result.is_ok();
         self.liveness.answered(now);
         Some(Incoming::Session(SessionChannel(index), result))
     }
@@ -190,7 +200,7 @@ impl Client {
     ) -> Option<Incoming> {
         let index = frame.channel.checked_sub(channel::FIRST_OF_SESSIONS)?;
         let id = SessionChannel(usize::try_from(index).ok()?);
-        let session = self.sessions.get_mut(id.0).filter(|it| it.is_answered)?;
+        let session = self.sessions.get_mut(id.0).filter(|it| it.is_created)?;
         let is_refused = matches!(packet, Packet::ProducerFailCredits(_));
         match packet {
             Packet::NullResponse(response) => match session.sequence(response.correlation.0) {

@@ -6,11 +6,14 @@ use std::fmt;
 use bytes::BytesMut;
 use hind_model::command::Command;
 use hind_model::event::Event;
+use hind_model::ha::NodeId;
 use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
+use hind_model::random::Random;
 use hind_model::time::{Instant, Now};
 
 use crate::client::{Client, Incoming};
+use crate::codec::packet::connection::Exception;
 
 /// The result of a step of a [`Job`]: an error ends the connection.
 pub(super) type Step = Result<(), Close>;
@@ -114,6 +117,24 @@ impl<J: Job> Link<J> {
 /// Ends a connection for this reason.
 pub(super) fn failed(reason: impl fmt::Display) -> Close {
     Close::Refused(reason.to_string())
+}
+
+/// The other broker's reason for a refusal, cut to a length that suits the log.
+pub(super) fn refusal_text(exception: &Exception) -> String {
+    const CHARACTERS_MAX: usize = 1_000;
+    match exception.message.as_deref() {
+        Some(text) if !text.is_empty() => text.chars().take(CHARACTERS_MAX).collect(),
+        _ => format!("error code {}", exception.code),
+    }
+}
+
+/// A generator for the names of an attempt's sessions and queues, which must differ from all others at the other broker.
+pub(super) fn unique_names(node_id: NodeId, id: OutgoingId, now: Now) -> Random {
+    let (OutgoingId::Node(attempt) | OutgoingId::Engine(attempt)) = id;
+    let node = u128::from_be_bytes(node_id.0);
+    let parts = [(node >> 64) as u64, node as u64, attempt, now.wall];
+    let mix = |seed: u64, part: u64| Random::new(seed ^ part).number();
+    Random::new(parts.into_iter().fold(0, mix))
 }
 
 impl<J: Job> Connection for Link<J> {

@@ -3,16 +3,18 @@
 //!
 //! Each is a `Job` on a [`Client`], and the host runs it like the machine of an accepted connection.
 
+mod forward;
 mod link;
 mod membership;
 
 use std::sync::Arc;
 
-use hind_model::outgoing::{Dial, Task};
-use hind_model::protocol::{Connection, Outbound};
+use hind_model::outgoing::{Dial, Forward, Task};
+use hind_model::protocol::{Connection, Embedding, Outbound};
 use hind_model::time::Now;
 
 use crate::client::{Client, Role};
+use forward::Forwarder;
 use link::Link;
 use membership::Membership;
 
@@ -23,6 +25,8 @@ pub struct Options {
     pub reach: Arc<[(String, String)]>,
     /// The longest frame that is accepted from the other broker, in bytes.
     pub frame_bytes_max: usize,
+    /// Encodes AMQP messages for the other broker; `None`: they are converted to Core.
+    pub embedding: Option<Arc<dyn Embedding>>,
 }
 
 impl Default for Options {
@@ -30,6 +34,7 @@ impl Default for Options {
         Self {
             reach: Arc::default(),
             frame_bytes_max: 16 * 1024 * 1024,
+            embedding: None,
         }
     }
 }
@@ -55,7 +60,14 @@ pub fn connection(
         now.monotonic,
         &mut out.bytes,
     );
-    Box::new(Link::open(dial.id, client, now, out, |cx| {
-        Membership::start(&dial.credentials, options.reach, cx)
-    }))
+    match &dial.task {
+        Task::Forward(forward) => Box::new(Link::open(dial.id, client, now, out, |_| {
+            Forwarder::new(&dial, Forward::clone(forward), &options, now)
+        })),
+        Task::Membership | Task::ScaleDown(_) => {
+            Box::new(Link::open(dial.id, client, now, out, |cx| {
+                Membership::start(&dial.credentials, options.reach, cx)
+            }))
+        }
+    }
 }

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The checks of a bridge's target before anything is sent: its node id and the forwarding address.
+
+use std::sync::Arc;
+
+use hind_model::topology::Member;
+
+use crate::codec::packet::address::BindingQueryResponse;
+use crate::outgoing::link::{Step, failed};
+
+/// Finds the node id of an Artemis broker in its initial topology, which does not mark the sender.
+#[derive(Debug, Default)]
+pub(super) struct Identification {
+    /// The first node, while there is no second.
+    only: Option<Arc<str>>,
+    has_seen_node: bool,
+    /// The node that has last announced the dialled address, and the number of that announcement.
+    at_address: Option<(i64, Arc<str>)>,
+}
+
+impl Identification {
+    pub fn add(&mut self, node: &Member, dialled: &str) {
+        let is_first = !std::mem::replace(&mut self.has_seen_node, true);
+        self.only = is_first.then(|| Arc::clone(&node.node_id));
+        let is_newest = self.at_address.as_ref().is_none_or(|it| it.0 < node.event);
+        if is_newest && node.active.as_deref() == Some(dialled) {
+            self.at_address = Some((node.event, Arc::clone(&node.node_id)));
+        }
+    }
+
+    pub fn node_id(&self) -> Option<Arc<str>> {
+        let at_address = self.at_address.as_ref().map(|it| &it.1);
+        at_address.or(self.only.as_ref()).cloned()
+    }
+}
+
+/// The messages of a store-and-forward queue name queues by their ids, which mean something else on another node.
+pub(super) fn check_node(found: Option<&str>, wanted: &str) -> Step {
+    match found {
+        Some(found) if found == wanted => Ok(()),
+        Some(found) => Err(failed(format!(
+            "the broker there is node {found}, not node {wanted}"
+        ))),
+        None => Err(failed(format!(
+            "the broker there does not announce this address for node {wanted}"
+        ))),
+    }
+}
+
+/// Splits a forwarding address that is an FQQN.
+pub(super) fn address_and_queue(name: &str) -> (&str, Option<&str>) {
+    match name.split_once("::") {
+        Some((address, queue)) => (address, Some(queue)),
+        None => (name, None),
+    }
+}
+
+/// The target confirms a message that reaches no queue, and discards it. That is right only for a topic without subscribers.
+pub(super) fn check_address(name: &str, found: &BindingQueryResponse) -> Step {
+    // An older broker does not state the routing types.
+    let may_be_topic = found.routing.0.as_ref().is_none_or(|it| it.multicast);
+    let has_queue = match address_and_queue(name).1 {
+        // The name of a queue on another node ends with that node's id.
+        Some(queue) => found.queues.iter().any(|it| it.0.contains(queue)),
+        None => may_be_topic || !found.queues.is_empty(),
+    };
+    let fault = match (found.exists, has_queue) {
+        (true, true) => return Ok(()),
+        (true, false) => "has no queue",
+        (false, _) => "does not exist",
+    };
+    Err(failed(format!(
+        "the forwarding address {name} {fault} at the target; create it there"
+    )))
+}
