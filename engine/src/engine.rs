@@ -39,6 +39,7 @@ use crate::paging::Depager;
 use crate::paging::store::make_visible;
 use crate::queue::Queue;
 use crate::routing::Router;
+use crate::routing::cluster::members::restore_members;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
 use crate::session::metadata::MetadataCounts;
@@ -170,6 +171,7 @@ impl Engine {
         self.consumers.resume_copies(cx);
         self.router.delete_temporary_addresses(turn);
         self.router.cx.settings = self.router.cx.state.settings();
+        restore_members(&mut self.router, turn);
         self.router.deploy_all(turn);
         self.transactions
             .large_commits

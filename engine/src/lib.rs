@@ -7,6 +7,7 @@ pub mod audit;
 mod body_references;
 mod capacity;
 pub mod client_session;
+mod cluster;
 mod compat;
 mod consumer_key;
 mod context;

@@ -52,6 +52,15 @@ pub enum Notice {
         /// The address.
         address: Arc<str>,
     },
+    /// A queue of another node gets no messages from this one; logged once for each connection to that node.
+    RemoteQueueIgnored {
+        /// The node that has announced the queue.
+        node_id: Arc<str>,
+        /// The queue's name.
+        queue: Arc<str>,
+        /// The reason.
+        why: String,
+    },
     /// A message used up its delivery attempts and is dropped; logged once per address.
     DroppedAfterAttempts {
         /// The queue it was on.

@@ -14,6 +14,7 @@ mod memory;
 mod pause;
 pub mod prepared;
 mod queues;
+pub(crate) mod remote_bindings;
 mod retained;
 mod settings;
 
@@ -32,6 +33,7 @@ use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::settings::Settings;
 use crate::settings::runtime::RuntimeSettings;
+use crate::settings::store_and_forward::{is_store_and_forward, make_lossless};
 use crate::storage::Liveness;
 use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
@@ -43,6 +45,7 @@ use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
 pub use queues::Queues;
+use remote_bindings::StoredBindings;
 use settings::MergedSettings;
 
 /// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
@@ -83,6 +86,8 @@ pub struct State {
     pub client_sessions: ClientSessions,
     /// Prepared branches of distributed transactions.
     pub prepared: PreparedBranches,
+    /// The bindings of other nodes that must be known right after a start.
+    pub(crate) remote_bindings: StoredBindings,
     /// The progress of the last merge.
     pub merged: Option<MergedRecord>,
     /// The memory of all messages, once `counting` is set.
@@ -123,6 +128,7 @@ impl State {
             retained: Retained::new(settings.wildcard),
             client_sessions: ClientSessions::default(),
             prepared: PreparedBranches::default(),
+            remote_bindings: StoredBindings::default(),
             merged: None,
             memory: Ledger::default(),
             from_pages: Ledger::default(),
@@ -167,11 +173,12 @@ impl State {
 
     /// The merged settings of all matches that apply to an address.
     pub fn settings_of(settings: &Settings, address: &str) -> Arc<AddressSettings> {
-        Arc::new(AddressSettings::merged(
-            settings
-                .address_settings
-                .all(&settings.lookup_name(address)),
-        ))
+        let name = settings.lookup_name(address);
+        let merged = AddressSettings::merged(settings.address_settings.all(&name));
+        Arc::new(match is_store_and_forward(settings, address) {
+            true => make_lossless(merged),
+            false => merged,
+        })
     }
 
     /// Applies a record. Applying it again changes nothing.
@@ -179,6 +186,10 @@ impl State {
         self.work.spend(1);
         match record {
             Record::Branch(start) => self.branch = Some(start.clone()),
+            Record::Message(record) if StoredBindings::is_binding(record) => {
+                self.highest_id = self.highest_id.max(record.message.id.0);
+                self.remote_bindings.apply(&record.message, live);
+            }
             Record::Message(record) => self.apply_message(record, live),
             Record::Acknowledge { queue, message } => {
                 self.apply_acknowledge(*queue, *message, live)
@@ -463,7 +474,10 @@ impl State {
     pub(crate) fn record(&self, key: &Key) -> Option<Record> {
         Some(match key {
             Key::Branch => Record::Branch(self.branch.clone()?),
-            Key::Message(id) => Record::Message(self.message_record(*id)?),
+            Key::Message(id) => {
+                let binding = || self.remote_bindings.record(*id);
+                Record::Message(self.message_record(*id).or_else(binding)?)
+            }
             Key::DuplicateId(sequence) => Record::DuplicateId(self.duplicates.record(*sequence)?),
             Key::Address(id) => Record::Address(self.addresses.get(*id)?.record.clone()),
             Key::Queue(id) => Record::Queue(self.queues.get(*id)?.record.clone()),

@@ -152,6 +152,9 @@ impl Announcer {
                 "Messages sent to address {address} match no queue, so they are acknowledged and dropped. If that is not \
                  intended, create a queue or set send-to-dla-on-no-route (logged once per address)"
             )),
+            Notice::RemoteQueueIgnored { node_id, queue, why } => messages::REMOTE_QUEUE_IGNORED.line(format!(
+                "Queue {queue} of cluster node {node_id} gets no messages from this broker: {why} (logged once per connection)"
+            )),
             Notice::MessagesNotMoved {
                 queue,
                 count,

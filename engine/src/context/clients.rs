@@ -43,11 +43,17 @@ impl Context {
         self.clients.get(from)?.client_session
     }
 
-    /// The notification address, if it has a queue.
+    /// The notification address, if it has a queue other than those of cluster members.
     pub(crate) fn notification_address(&self) -> Option<AddressId> {
         let name = &self.settings.management.notification_address;
         let address = self.state.addresses.named(name)?;
-        (!address.queues.is_empty()).then_some(address.record.id)
+        let mut queues = address
+            .queues
+            .iter()
+            .filter_map(|id| self.state.queues.get(*id));
+        queues
+            .any(|queue| !queue.is_unroutable)
+            .then_some(address.record.id)
     }
 
     /// Records a denied permission, to be audited and notified at the end of the turn.

@@ -9,6 +9,7 @@ use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
 
 use crate::context::Context;
 use crate::routing::Router;
+use crate::routing::cluster::outbound::announce_update;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::Turn;
 
@@ -121,6 +122,7 @@ pub(super) fn make_queue_durable(
     }
     router.fan_outs.rematch(id);
     router.cx.commit(Some(from), &[record], true, turn);
+    announce_update(router, id, turn);
 }
 
 pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {

@@ -18,6 +18,7 @@ use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
 use crate::queue_operation::update::{reset_group, update_queue};
+use crate::routing::cluster::outbound::announce_update;
 use crate::storage::Level;
 use crate::storage::file::File;
 use crate::storage::record::merged::Progress;
@@ -114,6 +115,7 @@ impl Engine {
     /// Sets the highest format level that the other broker of the pair supports.
     pub fn set_pair_level(&mut self, level: Level) {
         self.transactions.large_commits.set_level(level);
+        self.router.cluster.set_pair_level(level);
     }
 
     /// Takes the pending requests that the node or the host must carry out.
@@ -199,7 +201,9 @@ impl Engine {
         update: QueueUpdate,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        update_queue(&mut self.router.cx, id, update, turn)
+        update_queue(&mut self.router.cx, id, update, turn)?;
+        announce_update(&mut self.router, id, turn);
+        Ok(())
     }
 
     /// The number of client connections.

@@ -6,6 +6,8 @@ use hind_model::time::{Instant, Now};
 use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
+use crate::routing::cluster::inbound::continue_sweep;
+use crate::routing::cluster::outbound::{can_list, continue_lists};
 use crate::transaction::end::continue_settlements;
 use crate::turn::Turn;
 
@@ -174,6 +176,18 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.router.has_retroactive_copies()),
         deadline: |engine, now| at_once(engine.router.has_retroactive_copies(), now),
         run: |engine, turn| engine.router.copy_retroactive(turn),
+    },
+    // The lists of all bindings for cluster members.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| can_list(&engine.router)),
+        deadline: |engine, now| at_once(can_list(&engine.router), now),
+        run: |engine, turn| continue_lists(&mut engine.router, turn),
+    },
+    // Outdated bindings of cluster members.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.router.cluster.sweep.is_some()),
+        deadline: |engine, now| at_once(engine.router.cluster.sweep.is_some(), now),
+        run: |engine, turn| continue_sweep(&mut engine.router, turn),
     },
     // Notifications of denied permissions.
     Job {

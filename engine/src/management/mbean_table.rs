@@ -62,6 +62,8 @@ fn differences<T, U>(
         operations.partition(|it| it.takes.is_empty() && getters.contains(it.name));
     let own_methods = operations
         .iter()
+        // As in Artemis, cluster members call it by message, and JMX does not have it.
+        .filter(|it| it.name != "sendQueueInfoToQueue")
         .map(|it| format!("{}{:?}", it.name, it.takes));
     let own_getters = attributes
         .iter()

@@ -26,9 +26,9 @@ enum Terms {
 }
 
 /// A message with its publisher's client id, for filters. Not every protocol puts that id into the message.
-struct WithPublisher<'m, P> {
-    message: &'m Message,
-    publisher: P,
+pub(crate) struct WithPublisher<'m, P> {
+    pub message: &'m Message,
+    pub publisher: P,
 }
 
 impl<'m, P: Fn() -> Option<&'m str>> Fields for WithPublisher<'m, P> {
@@ -60,6 +60,7 @@ impl Queue {
     ) -> bool {
         self.options.enabled
             && !self.filter_broken
+            && !self.is_unroutable
             && !(self.options.purge_on_no_consumers && self.has_no_consumers())
             && self
                 .filter

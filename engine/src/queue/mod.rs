@@ -54,6 +54,7 @@ use tally::Tally;
 
 #[doc(hidden)]
 pub use crate::compat::queue::*;
+pub(crate) use deliver::WithPublisher;
 pub use tally::Counters;
 pub use update::QueueUpdate;
 
@@ -116,6 +117,8 @@ pub struct Queue {
     pub configured: bool,
     /// Whether management shows it as internal, until the broker stops.
     pub(crate) internal: bool,
+    /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
+    pub(crate) is_unroutable: bool,
     /// The parsed options.
     pub options: queue_options::QueueOptions,
     /// Parsed filter; `None`: everything enters.
@@ -190,6 +193,7 @@ impl Queue {
             owner: None,
             configured: false,
             internal: false,
+            is_unroutable: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,
             filter_broken,

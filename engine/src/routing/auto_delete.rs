@@ -4,6 +4,7 @@
 use hind_model::id::{AddressId, QueueId};
 
 use super::Router;
+use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
 use crate::queue::Queue;
 use crate::turn::Turn;
@@ -55,7 +56,8 @@ impl Router {
                 }
                 ScanPosition::AfterAddress(id) => {
                     let address = self.cx.state.addresses.get(id);
-                    if address.is_some_and(|address| address_is_unused(address, wall)) {
+                    let unused = address.filter(|address| address_is_unused(address, wall));
+                    if unused.is_some_and(|it| !has_remote_queues(&self.cluster, &it.record.name)) {
                         self.delete_address(None, id, turn);
                     }
                 }

@@ -11,7 +11,10 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
+use super::cluster::outbound::{announce_queue, announce_removal, announcement_of};
+use super::cluster::remote_address::{adopt_address, remote_temporary};
 use super::plugin_events::report_address;
+use crate::cluster::notification::BINDING_ADDED;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::Turn;
@@ -21,7 +24,7 @@ use crate::turn::Turn;
 const NAME_MAX: usize = 65_535 + 1 + 2 * 65_535;
 /// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
 /// would mistake a client's messages there for its own.
-const RESERVED: &str = "$sys.mqtt.";
+pub(super) const RESERVED: &str = "$sys.mqtt.";
 
 /// The definition of a queue to create.
 #[derive(Debug)]
@@ -58,6 +61,7 @@ impl Router {
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Result<AddressId, Refusal> {
+        adopt_address(self, name, turn);
         let (id, routing) = self.address_for_use(from, session, name, routing, turn)?;
         let has_queue = |id: &QueueId| {
             let queue = self.cx.state.queues.get(*id);
@@ -69,6 +73,7 @@ impl Router {
         if lacks_queue
             && address.settings.auto_create_queues
             && self.cx.state.queues.named(name).is_none()
+            && remote_temporary(&self.cluster, name).is_none()
         {
             self.auto_create_queue(from, session, name.clone(), (id, routing), "", turn)?;
         }
@@ -301,6 +306,7 @@ impl Router {
         self.start_retroactive_copy(id, turn);
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
+        announce_queue(self, id, BINDING_ADDED, turn);
         self.advise_of_queue(from, id, false, turn);
         id
     }
@@ -335,12 +341,14 @@ impl Router {
         self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
         self.advise_of_queue(from, id, true, turn);
+        let announced = announcement_of(self, id);
         if durable {
             self.cx
                 .commit(from, &[Record::QueueRemoved(id)], true, turn);
         } else {
             self.cx.state.remove_queue(id, turn.storage.live());
         }
+        announce_removal(self, id, announced, turn);
         if let Some(address) = self.cx.state.addresses.get_mut(address)
             && address.queues.is_empty()
         {

@@ -6,6 +6,7 @@ use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
+use super::cluster::remote_address::reaches_remote_queues;
 use super::fan_out::Matches;
 use super::{Chosen, Router, Target};
 use crate::address::full_policy::Admission;
@@ -106,8 +107,8 @@ impl Router {
         Some(in_turn(skipped))
     }
 
-    /// Whether the target's address is full and drops messages, while diverts or the queues of wildcard addresses may still take
-    /// this one. The policy `DROP` discards only what the full address would hold.
+    /// Whether the target's address is full and drops messages, while diverts, other nodes or the queues of wildcard addresses
+    /// may still take this one. The policy `DROP` discards only what the full address would hold.
     pub(super) fn overflows(&mut self, target: Target, is_diverted: bool) -> bool {
         if !drops(&self.cx, &self.pages, target.address) {
             return false;
@@ -115,11 +116,13 @@ impl Router {
         let reach = self.cx.state.addresses.reach(target.address).len();
         let address = self.cx.state.addresses.get(target.address);
         let has_wildcard_queues = address.is_some_and(|address| reach > address.queues.len());
-        is_diverted || target.queue.is_none() && has_wildcard_queues
+        let has_remote_queues =
+            address.is_some_and(|it| reaches_remote_queues(&self.cluster, &it.record.name));
+        is_diverted || has_remote_queues || target.queue.is_none() && has_wildcard_queues
     }
 
     /// Whether an address can hold one more message within its limits, in memory or in a page.
-    fn has_capacity(&self, id: AddressId) -> bool {
+    pub(super) fn has_capacity(&self, id: AddressId) -> bool {
         let address = self.cx.state.addresses.get(id);
         address.is_some_and(|address| {
             admission_of(&self.cx, &self.pages, address) == Admission::Accept

@@ -13,6 +13,7 @@ use hind_model::selector::Selector;
 
 use super::Router;
 use super::bindings::NewQueue;
+use super::cluster::outbound::reserve_for_feed;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::Turn;
@@ -74,6 +75,10 @@ impl Router {
         } else if create.temporary {
             self.end_with_connection(from, id);
             self.advise_of_temporary(id, turn);
+            let opened = self.cx.session_mut(from, session);
+            if opened.is_some_and(|session| session.identity.is_member) {
+                reserve_for_feed(&mut self.cx, id);
+            }
         }
         Ok(())
     }

@@ -12,6 +12,7 @@ use hind_model::selector::Selector;
 use super::Router;
 use super::auto_delete::ScanPosition;
 use super::bindings::NewQueue;
+use super::cluster::outbound::announce_update;
 use super::plugin_events::report_address;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
@@ -231,6 +232,7 @@ impl Router {
         record.auto_created = false;
         if record != existing.record && existing.durable {
             self.cx.commit(None, &[Record::Queue(record)], true, turn);
+            announce_update(self, id, turn);
         }
     }
 

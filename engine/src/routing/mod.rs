@@ -5,6 +5,7 @@ mod advisory;
 pub(crate) mod auto_delete;
 pub(crate) mod bindings;
 mod choose;
+pub(crate) mod cluster;
 mod create_queue;
 mod delete_address;
 mod deploy;
@@ -41,6 +42,7 @@ use hind_model::message::{Message, properties};
 
 use crate::address::divert::Diverts;
 use crate::address::full_policy::Verdict;
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::{drops, note_dropped};
@@ -50,6 +52,8 @@ use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
+use cluster::balance::{Sent, balance};
+use cluster::forward::{Forwards, named_forwards, route_forwards};
 use deploy::Deployment;
 use divert::Diverted;
 use fan_out::{FanOuts, is_wide};
@@ -74,6 +78,7 @@ pub(crate) struct Router {
     pub flow: FlowControl,
     pub purges: Purges,
     pub fan_outs: FanOuts,
+    pub cluster: Cluster,
     diverts: Diverts,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
@@ -106,6 +111,7 @@ impl Router {
     pub(crate) fn new(cx: Context) -> Self {
         Self {
             diverts: Diverts::new(cx.settings.wildcard),
+            cluster: Cluster::new(cx.settings.wildcard),
             cx,
             pages: PageStore::default(),
             flow: FlowControl::default(),
@@ -275,14 +281,29 @@ impl Router {
         let overflows = purpose == Purpose::Send
             && !diverted.exclusive
             && self.overflows(target, diverted.applies);
-        let mut chosen = match (diverted.exclusive, named) {
+        let mut chosen = match (diverted.exclusive, &named) {
             (true, _) => Chosen::default(),
             (false, Some(named)) if !overflows => {
-                self.choose_named(&message, target.address, &named)
+                self.choose_named(&message, target.address, named)
             }
             (false, Some(_)) => Chosen::default(),
             (false, None) => self.choose(&message, target, routing, from, overflows, matches),
         };
+        if !self.cluster.bindings.is_empty() && !diverted.exclusive {
+            let sent = Sent {
+                message: &message,
+                target,
+                routing,
+                from,
+                overflows,
+            };
+            let forwards = match (&named, purpose) {
+                (Some(named), _) => named_forwards(self, &message, named),
+                (None, Purpose::Placement) => Forwards::default(),
+                (None, _) => balance(self, sent, &mut chosen),
+            };
+            route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);
+        }
         if overflows {
             let fill = self.cx.fill(target.address);
             note_dropped(&mut self.cx, target.address, Some(fill), turn);

@@ -7,8 +7,10 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
+use super::cluster::outbound::{announce_consumer, cluster_name, routing_name, selector_of};
 use super::{Router, Target};
 use crate::audit::AuditLogger;
+use crate::cluster::notification::{CONSUMER_CLOSED, CONSUMER_CREATED, TYPE};
 use crate::consumer_key::ConsumerKey;
 use crate::notice::Notice;
 use crate::queue::Queue;
@@ -18,7 +20,6 @@ use crate::turn::{Turn, Unit};
 /// The acceptor factory class by which management consoles recognise a TCP acceptor.
 pub(crate) const FACTORY: &str =
     "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
-pub(super) const TYPE: &str = "_AMQ_NotifType";
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 
 impl Router {
@@ -29,7 +30,7 @@ impl Router {
         else {
             return;
         };
-        let mut properties = self.queue_properties(queue);
+        let mut properties = self.queue_properties(queue, &queue.record.filter);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_Binding_ID", Value::Long(number));
         if added {
@@ -53,17 +54,25 @@ impl Router {
         consumer: Option<&Consumer>,
         turn: &mut Turn<'_>,
     ) {
-        let (Some(to), Some(queue)) = (
-            self.cx.notification_address(),
-            self.cx.state.queues.get(queue),
-        ) else {
+        let to = self.cx.notification_address();
+        let is_wanted = to.is_some() || !self.cluster.feeds.is_empty();
+        let Some(queue) = self.cx.state.queues.get(queue).filter(|_| is_wanted) else {
             return;
         };
         let is_new = consumer.is_none();
         let Some(consumer) = consumer.or_else(|| Some(queue.consumers.get(&(client, id))?)) else {
             return;
         };
-        let mut properties = self.queue_properties(queue);
+        let kind = if is_new {
+            CONSUMER_CREATED
+        } else {
+            CONSUMER_CLOSED
+        };
+        let (queue_id, selector) = (queue.id(), selector_of(consumer));
+        let Some(to) = to else {
+            return announce_consumer(self, queue_id, kind, &selector, turn);
+        };
+        let mut properties = self.queue_properties(queue, &selector);
         let count = i32::try_from(queue.consumers.len()).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
@@ -72,11 +81,7 @@ impl Router {
         if is_new {
             properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
         }
-        let kind = if is_new {
-            "CONSUMER_CREATED"
-        } else {
-            "CONSUMER_CLOSED"
-        };
+        announce_consumer(self, queue_id, kind, &selector, turn);
         self.notify(to, kind, properties, turn);
     }
 
@@ -205,16 +210,16 @@ impl Router {
         self.notify(to, "CONSUMER_SLOW", properties, turn);
     }
 
-    /// The properties that notifications about a queue have in common.
-    fn queue_properties(&self, queue: &Queue) -> PropertiesBuilder {
+    /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
+    fn queue_properties(&self, queue: &Queue, filter: &str) -> PropertiesBuilder {
         let mut properties = PropertiesBuilder::default();
-        let cluster_name = format!("{}{}", queue.name(), self.cx.node_id);
+        let cluster_name = cluster_name(&self.cx, queue);
         properties.push("_AMQ_Address", Value::Text(&queue.address));
-        properties.push("_AMQ_RoutingName", Value::Text(queue.name()));
+        properties.push("_AMQ_RoutingName", Value::Text(routing_name(queue)));
         properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
         properties.push("_AMQ_Distance", Value::Int(0));
-        if !queue.record.filter.is_empty() {
-            properties.push("_AMQ_FilterString", Value::Text(&queue.record.filter));
+        if !filter.is_empty() {
+            properties.push("_AMQ_FilterString", Value::Text(filter));
         }
         properties
     }

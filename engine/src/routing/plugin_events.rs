@@ -10,8 +10,8 @@ use hind_model::settings::PluginOption::{
 };
 
 use super::Router;
-use super::notification::TYPE;
 use super::undelivered::Cause;
+use crate::cluster::notification::TYPE;
 use crate::consumer_key::ConsumerKey;
 use crate::queue::Queue;
 use crate::storage::record::AddressRecord;

@@ -14,6 +14,7 @@ use hind_model::message::{Body, Kind, Message};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
+use super::cluster::remote_address::{remote_address, remote_temporary};
 use crate::queue::Queue;
 use crate::turn::Turn;
 
@@ -120,14 +121,18 @@ impl Router {
             return self.facts_of(queue);
         }
         let settings = self.cx.settings_for(address);
+        // A JMS client that replies to a temporary queue of another node would otherwise create one of that name here.
+        let remote =
+            remote_temporary(&self.cluster, asked).filter(|it| self.cluster.is_reachable(it));
+        let remote = remote.and_then(|it| it.announced.routing);
         QueueFacts {
-            exists: false,
+            exists: remote.is_some(),
             name: name.map_or_else(|| asked.clone(), Into::into),
             address: address.into(),
-            routing: settings.default_queue_routing_type,
+            routing: remote.unwrap_or(settings.default_queue_routing_type),
             filter: "".into(),
-            durable: true,
-            temporary: false,
+            durable: remote.is_none(),
+            temporary: remote.is_some(),
             auto_created: false,
             configured: false,
             consumers: 0,
@@ -169,14 +174,19 @@ impl Router {
         let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
         // JMS clients query an address before they send to it. The management address accepts requests without existing.
         let is_management = *name == *self.cx.settings.management.address;
-        let routing = match is_management {
-            true => vec![RoutingType::Multicast, RoutingType::Anycast],
-            false => address.map_or_else(Vec::new, |address| address.routing_types()),
+        let routing = match (is_management, address) {
+            (true, _) => Some(vec![RoutingType::Multicast, RoutingType::Anycast]),
+            (false, Some(address)) => Some(address.routing_types()),
+            (false, None) => remote_address(self, asked).map(|remote| remote.routing),
         };
+        let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
+        if remote_temporary(&self.cluster, asked).is_some() && !queues.contains(asked) {
+            queues.push(asked.clone());
+        }
         AddressFacts {
-            exists: is_management || address.is_some(),
-            routing,
-            queues: queues.map(|queue| queue.name().clone()).collect(),
+            exists: routing.is_some(),
+            routing: routing.unwrap_or_default(),
+            queues,
             settings: self.cx.settings_for(name),
         }
     }

@@ -11,7 +11,7 @@ use super::Router;
 use crate::gate::Held;
 use crate::paging::store::page_for;
 use crate::queue::Queue;
-use crate::state::State;
+use crate::state::{Queues, State};
 use crate::storage::Position;
 use crate::storage::record::{
     DuplicateIdRecord, MessageRecord, PagePlace, PagedRecord, Record, Route,
@@ -34,7 +34,7 @@ pub(crate) struct Routed {
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
     pub duplicate: Option<DuplicateIdRecord>,
-    /// The copies made by diverts.
+    /// The copies made by diverts, and those for other nodes.
     pub diverted: Vec<Routed>,
 }
 
@@ -66,6 +66,17 @@ impl Chosen {
         }
     }
 
+    /// Removes the queues in `unwanted`, which is sorted.
+    pub fn remove(&mut self, unwanted: &[QueueId], queues: &Queues) {
+        self.logged.retain(|id| unwanted.binary_search(id).is_err());
+        self.volatile
+            .retain(|id| unwanted.binary_search(id).is_err());
+        let left = self.logged.iter().chain(&self.volatile);
+        let left = left.filter_map(|id| queues.get(*id));
+        self.addresses
+            .retain(|address| left.clone().any(|it| it.address_id() == *address));
+    }
+
     /// Whether no queue was selected.
     pub fn is_empty(&self) -> bool {
         self.addresses.is_empty()
@@ -87,9 +98,9 @@ pub(crate) struct PagedTo {
 
 impl Routed {
     /// A message for one queue, kept in memory even if the address is paging.
-    pub(crate) fn in_memory(message: Message, queue: QueueId, logs: bool) -> Self {
+    pub(crate) fn in_memory(message: impl Into<Arc<Message>>, queue: QueueId, logs: bool) -> Self {
         Self {
-            message: Arc::new(message),
+            message: message.into(),
             logged: logs.then_some(queue).into_iter().collect(),
             volatile: (!logs).then_some(queue).into_iter().collect(),
             paged: Vec::new(),

@@ -10,6 +10,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::security::permissions::Permission;
 
+use super::cluster::remote_address::{reaches_remote_anycast, reaches_remote_queues};
 use super::{Router, Target};
 use crate::address::full_policy::Verdict;
 use crate::turn::Turn;
@@ -132,9 +133,11 @@ impl Router {
         Some(Target { address, queue })
     }
 
-    /// Whether a queue, a wildcard queue or a divert is bound to the name, which need not be an address.
+    /// Whether a local or remote queue, a wildcard queue or a divert is bound to the name, which need not be an address.
     pub(super) fn has_bindings(&self, name: &str) -> bool {
-        self.cx.state.addresses.has_queues_for(name) || !self.diverts.of(name).is_empty()
+        self.cx.state.addresses.has_queues_for(name)
+            || !self.diverts.of(name).is_empty()
+            || reaches_remote_queues(&self.cluster, name)
     }
 
     /// The address of that name. A missing one is created if it has bindings, whatever `auto-create-addresses` says: Artemis
@@ -179,7 +182,9 @@ impl Router {
             Some(routing) => routing == RoutingType::Anycast,
             None => address.is_some_and(|address| !address.record.multicast),
         };
-        if !is_anycast || target.queue.is_some() {
+        let is_remote =
+            || address.is_some_and(|it| reaches_remote_anycast(&self.cluster, &it.record.name));
+        if !is_anycast || target.queue.is_some() || is_remote() {
             return false;
         }
         let reach = self.cx.state.addresses.reach(target.address);

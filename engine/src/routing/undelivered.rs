@@ -175,6 +175,9 @@ pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u6
         properties::SCHEDULED_DELIVERY,
         properties::DUPLICATE_ID,
     ];
+    // The queue ids of a message that was waiting for another node.
+    let names = message.properties.iter().map(|(name, _)| name);
+    replaced.extend(names.filter(|name| name.starts_with(properties::ROUTE_TO)));
     replaced.extend(asked.map(|_| properties::ORIGINAL_ROUTING_TYPE));
     replaced.extend(expired.map(|_| properties::ACTUAL_EXPIRY));
     let mut properties = message.properties.without(&replaced);

@@ -86,6 +86,9 @@ impl State {
             line.hash(&mut digest.0);
         }
         digest.add(format_args!("{:?} {:?}", self.made, self.merged));
+        for (id, properties) in self.remote_bindings.iter() {
+            (id, properties.encoded()).hash(&mut digest.0);
+        }
         for message in self.retained.iter() {
             digest.add(format_args!("{message:?}"));
         }

@@ -10,6 +10,7 @@ use hind_model::settings::matches::MatchSet;
 
 use super::State;
 use crate::settings::reload::Reloadable;
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{Settings, address_json, security_json};
 use crate::storage::Liveness;
 use crate::storage::record::{Key, SettingKind, SettingRecord};
@@ -26,6 +27,9 @@ impl MergedSettings {
 
     /// The settings of an address. `settings` must be the same in every call.
     pub fn of(&mut self, settings: &Settings, address: &str) -> Arc<AddressSettings> {
+        if is_store_and_forward(settings, address) {
+            return State::settings_of(settings, address);
+        }
         if self.by_matches.len() >= Self::ENTRIES_MAX {
             self.by_matches.clear();
         }

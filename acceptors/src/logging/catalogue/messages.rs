@@ -56,4 +56,8 @@ subject! {
     LARGE_BODY_SET_ASIDE = HIND3005, Warn,
         meaning: "The damaged body file of a large message is kept under another name.",
         action: "Delete the file when you no longer need it.";
+    REMOTE_QUEUE_IGNORED = HIND3020, Warn,
+        meaning: "Another node of the cluster has announced a queue that this broker cannot route to: its filter does not \
+            parse, or the queues of other nodes have reached their memory limit. Messages sent here do not reach it.",
+        action: "Correct the filter, or narrow the `address` of the cluster connection.";
 }

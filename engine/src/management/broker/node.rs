@@ -10,7 +10,8 @@ use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
 use crate::management::operation::Operation;
-use crate::management::operation::Type::Flag;
+use crate::management::operation::Type::{Flag, Text};
+use crate::routing::cluster::outbound::begin_list;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listNetworkTopology", &[], |call, (), _| {
@@ -35,6 +36,14 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             call.management
                 .request_of_node(NodeRequest::FailOverOnShutdown(fails_over));
         }
+        Ok(Json::Null)
+    }),
+    // As in Artemis, the address parameter has no effect: the queue's filter selects.
+    operation("sendQueueInfoToQueue", &[Text, Text], |call, (), with| {
+        let name = with.name(0)?;
+        let queue = call.router.cx.state.queues.named(&name);
+        let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;
+        begin_list(call.router, queue.id(), call.turn);
         Ok(Json::Null)
     }),
     // Hind has no broker connections.

@@ -19,6 +19,7 @@ use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::routing::bindings::NewQueue;
+use crate::routing::cluster::outbound::announce_update;
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
@@ -312,6 +313,7 @@ impl Call<'_, '_> {
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
         let updated = update_queue(&mut self.router.cx, id, update, self.turn);
+        announce_update(self.router, id, self.turn);
         let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
         match (updated, config.routing) {
             (Ok(()), _) => Ok(queue),

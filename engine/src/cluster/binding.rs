@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A queue on another node, with its filter and its consumers.
+
+use std::collections::BTreeMap;
+use std::iter::repeat_n;
+use std::sync::Arc;
+
+use hind_model::id::QueueId;
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
+use super::member::MemberId;
+use super::notification::Announcement;
+
+/// The most different consumer selectors of one remote queue. A consumer with a further one counts as taking everything.
+const SELECTORS_MAX: usize = 1_024;
+
+/// A queue that messages reach through a member's store-and-forward queue.
+#[derive(Debug)]
+pub(crate) struct RemoteBinding {
+    /// From the same sequence as the ids of local queues, because a message from a third node names both alike.
+    pub id: QueueId,
+    pub member: MemberId,
+    /// What the member has announced.
+    pub announced: Announcement,
+    pub filter: Option<Selector>,
+    pub consumers: RemoteConsumers,
+    /// The member's last list that named it.
+    pub generation: u64,
+}
+
+impl RemoteBinding {
+    /// The hops from this node to the queue.
+    pub fn distance(&self) -> u32 {
+        self.announced.distance.saturating_add(1)
+    }
+
+    /// What this node announces about it to third nodes.
+    pub fn passed_on(&self) -> Announcement {
+        Announcement {
+            id: self.id.0,
+            distance: self.distance(),
+            ..self.announced.clone()
+        }
+    }
+
+    /// Its estimated memory without its consumers, in bytes.
+    pub fn weight(&self) -> u64 {
+        const EACH: u64 = 512;
+        EACH + self.announced.text_len() as u64
+    }
+}
+
+/// The consumers of a remote queue, counted by selector.
+#[derive(Debug, Default)]
+pub(crate) struct RemoteConsumers {
+    unfiltered: usize,
+    filtered: BTreeMap<Arc<str>, (Selector, usize)>,
+}
+
+impl RemoteConsumers {
+    /// Adds a consumer, and returns the selector under which it is counted. `selector` is empty for none.
+    pub fn add<'s>(&mut self, selector: &'s str) -> &'s str {
+        if let Some((_, count)) = self.filtered.get_mut(selector) {
+            *count += 1;
+            return selector;
+        }
+        if self.filtered.len() < SELECTORS_MAX
+            && let Ok(Some(parsed)) = Selector::parse(selector)
+        {
+            self.filtered.insert(selector.into(), (parsed, 1));
+            return selector;
+        }
+        self.unfiltered += 1;
+        ""
+    }
+
+    /// Removes a consumer, and returns the selector under which it was counted; `None` if there was none.
+    pub fn remove<'s>(&mut self, selector: &'s str) -> Option<&'s str> {
+        let Some((_, count)) = self.filtered.get_mut(selector) else {
+            self.unfiltered = self.unfiltered.checked_sub(1)?;
+            return Some("");
+        };
+        *count -= 1;
+        if *count == 0 {
+            self.filtered.remove(selector);
+        }
+        Some(selector)
+    }
+
+    /// Whether the queue has no consumer.
+    pub fn is_empty(&self) -> bool {
+        self.unfiltered == 0 && self.filtered.is_empty()
+    }
+
+    /// Whether a consumer accepts the message.
+    pub fn take(&self, message: &Message) -> bool {
+        self.unfiltered > 0 || self.filtered.values().any(|(it, _)| it.matches(message))
+    }
+
+    /// The selector of each consumer; empty for none.
+    pub fn selectors(&self) -> impl Iterator<Item = Arc<str>> {
+        let filtered = self.filtered.iter();
+        let filtered = filtered.flat_map(|(text, (_, count))| repeat_n(text.clone(), *count));
+        repeat_n(Arc::default(), self.unfiltered).chain(filtered)
+    }
+}

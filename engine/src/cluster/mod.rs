@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What this node knows of the other members of its cluster, and what it has told them (manual, chapter Clusters).
+//!
+//! This is only state. The code that routes with it is in `routing/cluster`.
+
+pub(crate) mod binding;
+pub(crate) mod feed;
+pub(crate) mod member;
+pub(crate) mod notification;
+pub(crate) mod registry;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::address::name::WildcardSyntax;
+use hind_model::id::QueueId;
+use hind_model::message::Message;
+
+use crate::storage::Level;
+use binding::RemoteBinding;
+use feed::Feeds;
+use member::{Member, MemberId};
+use registry::RemoteBindings;
+
+/// The members, their bindings, and their subscriptions to this node's bindings.
+#[derive(Debug)]
+pub(crate) struct Cluster {
+    pub members: BTreeMap<MemberId, Member>,
+    pub bindings: RemoteBindings,
+    pub feeds: Feeds,
+    /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
+    pub outbox: Vec<(Arc<str>, Arc<Message>)>,
+    /// The pass over all remote bindings that is in progress.
+    pub sweep: Option<Sweep>,
+    /// The other broker of the pair discards stored remote bindings.
+    is_peer_at_level_1: bool,
+}
+
+/// A pass over all remote bindings, which removes the outdated ones.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sweep {
+    /// The last binding that was examined.
+    pub after: QueueId,
+    /// It also writes the stored bindings to the journal again.
+    pub stores_again: bool,
+}
+
+impl Cluster {
+    pub fn new(syntax: WildcardSyntax) -> Self {
+        Self {
+            members: BTreeMap::new(),
+            bindings: RemoteBindings::new(syntax),
+            feeds: Feeds::default(),
+            outbox: Vec::new(),
+            sweep: None,
+            is_peer_at_level_1: false,
+        }
+    }
+
+    /// The member with this node id in the cluster connection with this index.
+    pub fn find_member(&self, connection: usize, node_id: &str) -> Option<MemberId> {
+        let mut members = self.members.iter();
+        let found = members.find(|(_, it)| it.connection == connection && *it.node_id == *node_id);
+        found.map(|(id, _)| *id)
+    }
+
+    /// The member that a binding leads to; `None` once it has left.
+    pub fn member_of(&self, binding: &RemoteBinding) -> Option<&Member> {
+        self.members.get(&binding.member)
+    }
+
+    /// Whether the link to a binding's member is up, and the member has named the binding over that link.
+    pub fn is_reachable(&self, binding: &RemoteBinding) -> bool {
+        self.member_of(binding).is_some_and(|member| {
+            member.is_connected && member.is_listening && member.generation == binding.generation
+        })
+    }
+
+    /// Starts the sweep from its beginning.
+    pub fn begin_sweep(&mut self, stores_again: bool) {
+        let stores_again = stores_again || self.sweep.is_some_and(|it| it.stores_again);
+        let after = QueueId(0);
+        self.sweep = Some(Sweep {
+            after,
+            stores_again,
+        });
+    }
+
+    /// Sets the highest format level that the other broker of the pair supports. After an upgrade from level 1, that
+    /// broker gets the stored bindings again.
+    pub fn set_pair_level(&mut self, level: Level) {
+        let was_at_level_1 = std::mem::replace(&mut self.is_peer_at_level_1, level == Level::FIRST);
+        if was_at_level_1 && !self.is_peer_at_level_1 && !self.bindings.is_empty() {
+            self.begin_sweep(true);
+        }
+    }
+}

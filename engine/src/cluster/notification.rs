@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The properties of the notifications by which members learn of each other's queues and consumers.
+//!
+//! They are Artemis's. Its notifications do not state a queue's routing type or durability, so Hind adds two properties,
+//! which Artemis ignores.
+
+use std::sync::Arc;
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::message::{Properties, PropertiesBuilder, Value};
+
+pub(crate) const TYPE: &str = "_AMQ_NotifType";
+pub(crate) const ADDRESS: &str = "_AMQ_Address";
+pub(crate) const CLUSTER_NAME: &str = "_AMQ_ClusterName";
+pub(crate) const ROUTING_NAME: &str = "_AMQ_RoutingName";
+pub(crate) const FILTER: &str = "_AMQ_FilterString";
+pub(crate) const DISTANCE: &str = "_AMQ_Distance";
+pub(crate) const BINDING_ID: &str = "_AMQ_Binding_ID";
+/// Marks the message that begins the list of all bindings.
+pub(crate) const RESET: &str = "_AMQ_RESET_QUEUE_DATA";
+/// Marks the message that ends that list.
+pub(crate) const RESET_COMPLETE: &str = "_AMQ_RESET_QUEUE_DATA_COMPLETE";
+const ANYCAST: &str = "_HIND_Anycast";
+const LIFETIME: &str = "_HIND_Lifetime";
+
+pub(crate) const BINDING_ADDED: &str = "BINDING_ADDED";
+pub(crate) const BINDING_UPDATED: &str = "BINDING_UPDATED";
+pub(crate) const BINDING_REMOVED: &str = "BINDING_REMOVED";
+pub(crate) const CONSUMER_CREATED: &str = "CONSUMER_CREATED";
+pub(crate) const CONSUMER_CLOSED: &str = "CONSUMER_CLOSED";
+
+/// The length of a node id.
+const UUID_LENGTH: usize = 36;
+
+/// How long a queue exists.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Lifetime {
+    Durable,
+    /// At most until its broker stops.
+    NonDurable,
+    /// As long as its address, which ends with the connection that created it.
+    Temporary,
+}
+
+impl Lifetime {
+    const ALL: [Self; 3] = [Self::Durable, Self::NonDurable, Self::Temporary];
+}
+
+/// What a node announces about a queue: one of its own, or one that it can forward to.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Announcement {
+    pub address: Arc<str>,
+    /// The queue's name followed by the id of its node; unique in the cluster.
+    pub cluster_name: Arc<str>,
+    /// The address of an anycast queue, and the name of a multicast one. A message goes to one queue of each routing name.
+    pub routing_name: Arc<str>,
+    /// Empty for none.
+    pub filter: Arc<str>,
+    /// The id by which a message names the queue to the announcing node.
+    pub id: u64,
+    /// The hops from the announcing node to the queue.
+    pub distance: u32,
+    /// `None` for an Artemis queue that is named like its address, which can have either type.
+    pub routing: Option<RoutingType>,
+    /// `None` for an Artemis queue.
+    pub lifetime: Option<Lifetime>,
+}
+
+impl Announcement {
+    /// Reads a `BINDING_ADDED`; `None` if a required property is missing.
+    pub fn read(properties: &Properties) -> Option<Self> {
+        let address: Arc<str> = properties.text(ADDRESS)?.into();
+        let routing_name = match properties.text(ROUTING_NAME)? {
+            same if *same == *address => address.clone(),
+            other => other.into(),
+        };
+        let number = |name| properties.get(name)?.as_integer();
+        let lifetime = number(LIFETIME).and_then(|it| Lifetime::ALL.get(usize::try_from(it).ok()?));
+        let filter = properties.text(FILTER).filter(|it| !it.is_empty());
+        let mut announcement = Self {
+            address,
+            cluster_name: properties.text(CLUSTER_NAME)?.into(),
+            routing_name,
+            filter: filter.map(Arc::from).unwrap_or_default(),
+            id: number(BINDING_ID)?.cast_unsigned(),
+            distance: u32::try_from(number(DISTANCE)?).ok()?,
+            routing: None,
+            lifetime: lifetime.copied(),
+        };
+        announcement.routing = match properties.get(ANYCAST) {
+            Some(Value::Boolean(true)) => Some(RoutingType::Anycast),
+            Some(Value::Boolean(false)) => Some(RoutingType::Multicast),
+            _ => announcement.routing_by_names(),
+        };
+        Some(announcement)
+    }
+
+    fn routing_by_names(&self) -> Option<RoutingType> {
+        if self.routing_name != self.address {
+            return Some(RoutingType::Multicast);
+        }
+        (*self.queue_name() != *self.address).then_some(RoutingType::Anycast)
+    }
+
+    /// The name of the queue on its own node.
+    pub fn queue_name(&self) -> &str {
+        let length = self.cluster_name.len().saturating_sub(UUID_LENGTH);
+        self.cluster_name.get(..length).unwrap_or_default()
+    }
+
+    /// Whether the queue belongs to a temporary destination.
+    pub fn is_temporary(&self) -> bool {
+        self.lifetime == Some(Lifetime::Temporary)
+    }
+
+    /// The properties of a notification about the binding.
+    pub fn binding_properties(&self) -> PropertiesBuilder {
+        let mut properties = self.common_properties(&self.filter);
+        properties.push(BINDING_ID, Value::Long(self.id.cast_signed()));
+        if let Some(routing) = self.routing {
+            properties.push(ANYCAST, Value::Boolean(routing == RoutingType::Anycast));
+        }
+        if let Some(lifetime) = self.lifetime {
+            properties.push(LIFETIME, Value::Byte(lifetime as i8));
+        }
+        properties
+    }
+
+    /// The properties of a notification about a consumer with this selector, which is empty for none.
+    pub fn consumer_properties(&self, selector: &str) -> PropertiesBuilder {
+        self.common_properties(selector)
+    }
+
+    fn common_properties(&self, filter: &str) -> PropertiesBuilder {
+        const NAMES_AND_NUMBERS: usize = 200;
+        let mut properties = PropertiesBuilder::with_capacity(NAMES_AND_NUMBERS + self.text_len());
+        properties.push(ADDRESS, Value::Text(&self.address));
+        let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
+        properties.push(DISTANCE, Value::Int(distance));
+        properties.push(CLUSTER_NAME, Value::Text(&self.cluster_name));
+        properties.push(ROUTING_NAME, Value::Text(&self.routing_name));
+        if !filter.is_empty() {
+            properties.push(FILTER, Value::Text(filter));
+        }
+        properties
+    }
+
+    /// The length of its names and its filter, in bytes.
+    pub fn text_len(&self) -> usize {
+        self.address.len() + self.cluster_name.len() + self.routing_name.len() + self.filter.len()
+    }
+}

@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Chooses between local and remote queues (`message-load-balancing`).
+//!
+//! A message goes to one queue of each routing name in the cluster: to one anycast queue of its address, and to one
+//! multicast queue of each name. A subscription that exists on one node only therefore gets every message.
+
+use std::sync::Arc;
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::ha::cluster::MessageLoadBalancing;
+use hind_model::id::{ConnectionId, QueueId};
+use hind_model::message::Message;
+use smallvec::SmallVec;
+
+use super::forward::Forwards;
+use super::outbound::{is_announced, routing_name};
+use super::remote_address::takes_anycast;
+use crate::cluster::binding::RemoteBinding;
+use crate::cluster::registry::{Namesakes, RoutingKey};
+use crate::queue::{Queue, WithPublisher};
+use crate::routing::choose::takes;
+use crate::routing::{Chosen, Router, Target};
+
+/// A message that is being routed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sent<'a> {
+    pub message: &'a Message,
+    pub target: Target,
+    pub routing: Option<RoutingType>,
+    pub from: Option<ConnectionId>,
+    /// The local queues of full addresses are left out.
+    pub overflows: bool,
+}
+
+/// A queue that accepts a message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Candidate<'a> {
+    Local(&'a Queue),
+    Remote(&'a RemoteBinding),
+}
+
+/// The queues of one routing name that accept a message, of which one gets it.
+#[derive(Debug)]
+pub(crate) struct Candidates<'a> {
+    /// The local ones first. At least one is remote.
+    pub queues: SmallVec<[Candidate<'a>; 8]>,
+    /// Their address and routing name.
+    pub key: &'a RoutingKey,
+    namesakes: &'a Namesakes,
+}
+
+/// Selects the remote queues for a message, and removes from `chosen` the local queues that they replace.
+pub(in crate::routing) fn balance(
+    router: &mut Router,
+    sent: Sent<'_>,
+    chosen: &mut Chosen,
+) -> Forwards {
+    let mut forwards = Forwards::default();
+    let mut replaced: SmallVec<[QueueId; 4]> = SmallVec::new();
+    let examined = visit_candidates(router, sent, |candidates| {
+        if let Some(Candidate::Remote(binding)) = candidates.pick(router, sent) {
+            forwards.add(binding);
+            replaced.extend(candidates.local().map(Queue::id));
+        }
+    });
+    router.cx.state.work.spend_each(examined);
+    if !replaced.is_empty() {
+        replaced.sort_unstable();
+        chosen.remove(&replaced, &router.cx.state.queues);
+    }
+    forwards
+}
+
+/// Calls `visit` for each routing name under which a remote queue accepts the message. Returns the number of remote queues
+/// that were examined.
+pub(crate) fn visit_candidates(
+    router: &Router,
+    sent: Sent<'_>,
+    mut visit: impl FnMut(&Candidates<'_>),
+) -> usize {
+    let (state, bindings) = (&router.cx.state, &router.cluster.bindings);
+    let address = state.addresses.get(sent.target.address);
+    let Some(address) = address.map(|it| &it.record.name) else {
+        return 0;
+    };
+    let named = sent.target.queue.and_then(|id| state.queues.get(id));
+    let mut examined = 0;
+    for (key, namesakes) in bindings.reach(address) {
+        examined += namesakes.bindings.len();
+        // A wildcard must not take the messages of the broker's own addresses to other nodes.
+        if key.0 != *address && !is_announced(&router.cx.settings, address)
+            || named.is_some_and(|it| key.0 != it.address || key.1 != *routing_name(it))
+        {
+            continue;
+        }
+        let types = match key.0 == key.1 {
+            true => &[RoutingType::Multicast, RoutingType::Anycast][..],
+            false => &[RoutingType::Multicast],
+        };
+        let asked = named.map(Queue::routing).or(sent.routing);
+        for routing in types
+            .iter()
+            .filter(|it| asked.is_none_or(|asked| asked == **it))
+        {
+            let mut candidates = Candidates {
+                queues: SmallVec::new(),
+                key,
+                namesakes,
+            };
+            if candidates.collect(router, sent, *routing, named) {
+                visit(&candidates);
+            }
+        }
+    }
+    examined
+}
+
+impl<'a> Candidates<'a> {
+    /// Adds the queues of one routing type, or with `named` only those with its name. Returns whether one is remote.
+    fn collect(
+        &mut self,
+        router: &'a Router,
+        sent: Sent<'_>,
+        routing: RoutingType,
+        named: Option<&'a Queue>,
+    ) -> bool {
+        let (cx, cluster) = (&router.cx, &router.cluster);
+        let publisher = || cx.clients.get(sent.from?)?.client_id();
+        let message = sent.message;
+        let fields = WithPublisher { message, publisher };
+        let remote = cluster.bindings.of(self.namesakes).filter(|binding| {
+            routing_of(router, binding, sent.routing) == routing
+                && match routing {
+                    RoutingType::Anycast => takes_anycast(cluster, binding),
+                    RoutingType::Multicast => cluster.member_of(binding).is_some(),
+                }
+                && named.is_none_or(|it| **it.name() == *binding.announced.queue_name())
+                && binding.filter.as_ref().is_none_or(|it| it.matches(&fields))
+        });
+        self.queues.extend(remote.map(Candidate::Remote));
+        if self.queues.is_empty() {
+            return false;
+        }
+        let (address, name) = self.key;
+        let queues = &cx.state.queues;
+        let only = named.or_else(|| {
+            queues
+                .named(name)
+                .filter(|_| routing == RoutingType::Multicast)
+        });
+        let all = (only.is_none() && routing == RoutingType::Anycast)
+            .then(|| cx.state.addresses.named(address));
+        let all = all.flatten().into_iter().flat_map(|it| &it.queues);
+        let local = all.filter_map(|id| queues.get(*id)).chain(only);
+        let local = local.filter(|queue| {
+            queue.address == *address
+                && (!sent.overflows || router.has_capacity(queue.address_id()))
+                && takes(cx, queue, message, Some(routing), sent.from)
+        });
+        self.queues.insert_many(0, local.map(Candidate::Local));
+        true
+    }
+
+    /// The local ones.
+    pub fn local(&self) -> impl Iterator<Item = &'a Queue> {
+        self.queues.iter().map_while(|it| match it {
+            Candidate::Local(queue) => Some(*queue),
+            Candidate::Remote(_) => None,
+        })
+    }
+
+    /// The next queue, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
+    pub fn pick(&self, router: &Router, sent: Sent<'_>) -> Option<Candidate<'a>> {
+        let count = self.queues.len();
+        if count == 1 {
+            return self.queues.first().copied();
+        }
+        let cluster = &router.cluster;
+        let balancing = self.queues.iter().find_map(|it| match it {
+            Candidate::Remote(binding) => Some(cluster.member_of(binding)?.balancing),
+            Candidate::Local(_) => None,
+        })?;
+        let rank = |candidate: Candidate<'_>| match (candidate, balancing) {
+            (Candidate::Local(_), MessageLoadBalancing::Strict) => 0,
+            (Candidate::Local(queue), _) if has_consumer(queue, sent) => 0,
+            (Candidate::Local(_), _) => 1,
+            (Candidate::Remote(binding), _) if !cluster.is_reachable(binding) => 3,
+            (Candidate::Remote(_), MessageLoadBalancing::Strict) => 0,
+            (Candidate::Remote(_), MessageLoadBalancing::Off) => 2,
+            (Candidate::Remote(binding), _) if binding.consumers.take(sent.message) => 0,
+            (Candidate::Remote(_), _) => 2,
+        };
+        let first = self.namesakes.next.get();
+        let (mut best, mut best_rank) = (0, u8::MAX);
+        for index in (first..first + count).map(|it| it % count) {
+            let rank = rank(self.queues[index]);
+            if rank < best_rank {
+                (best, best_rank) = (index, rank);
+            }
+            if rank == 0 {
+                break;
+            }
+        }
+        self.namesakes.next.set(best + 1);
+        Some(self.queues[best])
+    }
+}
+
+fn has_consumer(queue: &Queue, sent: Sent<'_>) -> bool {
+    let origin = sent.from.unwrap_or_default();
+    let mut consumers = queue.consumers.iter();
+    consumers.any(|(key, consumer)| consumer.takes(sent.message, origin, key.0))
+}
+
+/// The routing type of a remote queue. Where Artemis leaves it open, it is taken to be that of the local queue of the same
+/// name, or else that of the message.
+fn routing_of(router: &Router, binding: &RemoteBinding, asked: Option<RoutingType>) -> RoutingType {
+    let announced = &binding.announced;
+    let local = || {
+        let queue = router.cx.state.queues.named(&announced.address)?;
+        (queue.address == announced.address).then(|| queue.routing())
+    };
+    let routing = announced.routing.or_else(local).or(asked);
+    routing.unwrap_or(RoutingType::Anycast)
+}
+
+/// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
+/// reachable and have consumers.
+pub(crate) fn redistribution_targets<'a>(
+    router: &'a Router,
+    queue: &'a Queue,
+) -> impl Iterator<Item = &'a RemoteBinding> {
+    let cluster = &router.cluster;
+    let namesakes = namesakes_of(router, queue).into_iter();
+    let bindings = namesakes.flat_map(|it| cluster.bindings.of(it));
+    bindings.filter(move |binding| {
+        !binding.consumers.is_empty()
+            && cluster.is_reachable(binding)
+            && cluster
+                .member_of(binding)
+                .is_some_and(|it| it.takes_redistributed())
+            && routing_of(router, binding, Some(queue.routing())) == queue.routing()
+    })
+}
+
+/// The next of the [`redistribution_targets`] that has a consumer for the message, round-robin. A message that was sent to
+/// an FQQN stays with queues of that name. [`route_to_binding`](super::forward::route_to_binding) makes the copy.
+pub(crate) fn redistribution_target(
+    router: &Router,
+    queue: &Queue,
+    message: &Message,
+) -> Option<QueueId> {
+    let named = hind_model::address::name::split_fqqn(&message.address).1;
+    let publisher = || None;
+    let fields = WithPublisher { message, publisher };
+    let targets = redistribution_targets(router, queue).filter(|binding| {
+        named.is_none_or(|name| name == binding.announced.queue_name())
+            && binding.filter.as_ref().is_none_or(|it| it.matches(&fields))
+            && binding.consumers.take(message)
+    });
+    let targets: SmallVec<[QueueId; 8]> = targets.map(|it| it.id).collect();
+    let next = &namesakes_of(router, queue)?.next;
+    let index = next.get().checked_rem(targets.len())?;
+    next.set(index + 1);
+    Some(targets[index])
+}
+
+fn namesakes_of<'a>(router: &'a Router, queue: &Queue) -> Option<&'a Namesakes> {
+    let name: &Arc<str> = routing_name(queue);
+    router.cluster.bindings.namesakes(&queue.address, name)
+}

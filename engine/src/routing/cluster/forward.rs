@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Puts copies of a message on store-and-forward queues: one for each member, with the ids of its queues there.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::properties::ROUTE_TO;
+use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
+use smallvec::SmallVec;
+
+use super::balance::Sent;
+use super::members::ensure_queue;
+use crate::cluster::binding::RemoteBinding;
+use crate::cluster::member::MemberId;
+use crate::routing::{Chosen, Routed, Router};
+use crate::turn::Turn;
+
+/// The remote queues that were selected for a message.
+#[derive(Debug, Default)]
+pub(crate) struct Forwards(SmallVec<[(MemberId, RemoteIds); 1]>);
+
+/// Queue ids as they are sent: eight bytes each, big-endian.
+type RemoteIds = SmallVec<[u8; 16]>;
+
+impl Forwards {
+    pub fn add(&mut self, binding: &RemoteBinding) {
+        let id = binding.announced.id.to_be_bytes();
+        match self.0.iter_mut().find(|it| it.0 == binding.member) {
+            Some((_, ids)) => ids.extend_from_slice(&id),
+            None => self.0.push((binding.member, RemoteIds::from_slice(&id))),
+        }
+    }
+}
+
+/// The remote bindings among the ids that a member has named in a message, which then takes a further hop.
+pub(crate) fn named_forwards(router: &Router, message: &Message, named: &[QueueId]) -> Forwards {
+    let mut forwards = Forwards::default();
+    let (bindings, syntax) = (&router.cluster.bindings, router.cx.settings.wildcard);
+    for binding in named.iter().filter_map(|id| bindings.get(*id)) {
+        let (address, sent_to) = (&*binding.announced.address, split_fqqn(&message.address).0);
+        if address == sent_to || syntax.matches(address, sent_to) {
+            forwards.add(binding);
+        }
+    }
+    forwards
+}
+
+/// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
+pub(crate) fn route_forwards(
+    router: &mut Router,
+    Sent { message, from, .. }: Sent<'_>,
+    forwards: Forwards,
+    scheduled: u64,
+    copies: &mut Vec<Routed>,
+    turn: &mut Turn<'_>,
+) {
+    for (member, ids) in forwards.0 {
+        let Some(copy) = route_copy(router, message, member, &ids, scheduled, turn) else {
+            continue;
+        };
+        if let Some((from, paged)) = from.zip(copy.paged.first()) {
+            let Router { cx, pages, .. } = router;
+            pages.wait_for_pages(cx, from, paged.address, turn);
+        }
+        copies.push(copy);
+    }
+}
+
+/// Routes a copy of a message to one remote binding; `None` if the binding or its member is gone. The caller commits its
+/// records, and then calls [`Router::enqueue_routed`].
+pub(crate) fn route_to_binding(
+    router: &mut Router,
+    message: &Message,
+    binding: QueueId,
+    turn: &mut Turn<'_>,
+) -> Option<Routed> {
+    let binding = router.cluster.bindings.get(binding)?;
+    let (member, id) = (binding.member, binding.announced.id.to_be_bytes());
+    route_copy(router, message, member, &id, 0, turn)
+}
+
+fn route_copy(
+    router: &mut Router,
+    message: &Message,
+    id: MemberId,
+    remote_ids: &[u8],
+    scheduled: u64,
+    turn: &mut Turn<'_>,
+) -> Option<Routed> {
+    let member = router.cluster.members.get(&id)?;
+    let extra = member.route_to.len() + remote_ids.len() + 8;
+    let mut properties = without_routes(&message.properties, extra);
+    properties.push(&member.route_to, Value::Bytes(remote_ids));
+    let mut queue = member.queue;
+    if router.cx.state.queues.get(queue).is_none() {
+        let name = member.queue_name.clone();
+        queue = ensure_queue(router, &name, turn);
+        router.cluster.members.get_mut(&id)?.queue = queue;
+    }
+    let copy = Message {
+        id: MessageId(router.cx.new_id(turn)),
+        properties: properties.finish(),
+        ..message.clone()
+    };
+    let mut chosen = Chosen::default();
+    chosen.add(router.cx.state.queues.get(queue)?, &copy);
+    Some(Routed {
+        paged: router.take_paged(&mut chosen, turn),
+        message: Arc::new(copy),
+        logged: chosen.logged,
+        volatile: chosen.volatile,
+        scheduled,
+        duplicate: None,
+        diverted: Vec::new(),
+    })
+}
+
+/// The properties without the queue ids of any member, with capacity for `extra` more bytes.
+pub(crate) fn without_routes(properties: &Properties, extra: usize) -> PropertiesBuilder {
+    let mut kept = PropertiesBuilder::with_capacity(properties.encoded().len() + extra);
+    for (name, value) in properties.iter() {
+        if !name.starts_with(ROUTE_TO) {
+            kept.push(name, value);
+        }
+    }
+    kept
+}

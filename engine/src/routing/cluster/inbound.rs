@@ -1,0 +1,277 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies a member's notifications to the remote bindings, and passes the changes on to third nodes.
+
+use std::sync::Arc;
+
+use hind_model::id::QueueId;
+use hind_model::message::Properties;
+use hind_model::selector::Selector;
+
+use super::outbound::{is_announced, pass_on, pass_on_path_change};
+use super::remote_address::{binding_appeared, binding_vanished};
+use super::stored::store_binding;
+use crate::cluster::binding::{RemoteBinding, RemoteConsumers};
+use crate::cluster::member::MemberId;
+use crate::cluster::notification::{
+    Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME, CONSUMER_CLOSED,
+    CONSUMER_CREATED, FILTER, RESET, RESET_COMPLETE, TYPE,
+};
+use crate::notice::Notice;
+use crate::routing::Router;
+use crate::turn::Turn;
+use crate::work::BINDING;
+
+impl Router {
+    /// Applies a notification from a member of the cluster connection with this index.
+    pub(crate) fn remote_notification(
+        &mut self,
+        connection: usize,
+        node_id: &str,
+        properties: &Properties,
+        turn: &mut Turn<'_>,
+    ) {
+        self.cx.spend(BINDING / 2);
+        let id = self.cluster.find_member(connection, node_id);
+        let Some((id, member)) = id.and_then(|id| Some((id, self.cluster.members.get_mut(&id)?)))
+        else {
+            return;
+        };
+        match properties.text(TYPE) {
+            Some(kind) if member.is_listening => apply(self, id, kind, properties, turn),
+            None if properties.get(RESET).is_some() => member.begin_list(),
+            None if member.is_listening && properties.get(RESET_COMPLETE).is_some() => {
+                member.complete = member.generation;
+                if member.confirmed < member.bindings {
+                    self.cluster.begin_sweep(false);
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+fn apply(
+    router: &mut Router,
+    member: MemberId,
+    kind: &str,
+    properties: &Properties,
+    turn: &mut Turn<'_>,
+) {
+    let name = properties.text(CLUSTER_NAME);
+    let known = name.and_then(|name| router.cluster.bindings.find(member, name));
+    let filter = properties.text(FILTER).unwrap_or_default();
+    match (kind, known.map(|it| it.id)) {
+        (BINDING_ADDED, known) => {
+            if let Some(announced) = Announcement::read(properties) {
+                binding_added(router, member, known, announced, turn);
+            }
+        }
+        (BINDING_UPDATED, Some(id)) => {
+            // Artemis states only the filter.
+            let announced = Announcement::read(properties).or_else(|| {
+                let before = router.cluster.bindings.get(id)?.announced.clone();
+                let filter = filter.into();
+                Some(Announcement { filter, ..before })
+            });
+            if let Some(announced) = announced {
+                update_binding(router, id, announced, turn);
+            }
+        }
+        (BINDING_REMOVED, Some(id)) => remove_binding(router, id, turn),
+        (CONSUMER_CREATED, Some(id)) => add_consumer(router, id, filter, turn),
+        (CONSUMER_CLOSED, Some(id)) => remove_consumer(router, id, filter, turn),
+        _ => {}
+    }
+}
+
+/// Adds a binding, or confirms or replaces the one that the member has announced under the same cluster name.
+fn binding_added(
+    router: &mut Router,
+    member: MemberId,
+    known: Option<QueueId>,
+    announced: Announcement,
+    turn: &mut Turn<'_>,
+) {
+    // With `max-hops` above 1, this node's own queues come back.
+    let node_id = &*router.cx.node_id;
+    let is_own = !node_id.is_empty() && announced.cluster_name.ends_with(node_id);
+    if is_own || !is_announced(&router.cx.settings, &announced.address) {
+        return;
+    }
+    let known = known.and_then(|id| router.cluster.bindings.get(id));
+    match known.map(|it| (it.id, it.announced.distance == announced.distance)) {
+        // The id stays, because third nodes may hold messages that name it.
+        Some((id, true)) => {
+            confirm_binding(router, id, turn);
+            update_binding(router, id, announced, turn);
+        }
+        // A new distance needs a new id: the distance falls with each id that a message follows, so it cannot loop.
+        Some((id, false)) => {
+            add_binding(router, member, announced, turn);
+            remove_binding(router, id, turn);
+        }
+        None => add_binding(router, member, announced, turn),
+    }
+}
+
+fn add_binding(
+    router: &mut Router,
+    member: MemberId,
+    announced: Announcement,
+    turn: &mut Turn<'_>,
+) {
+    if router.cluster.bindings.weight() >= router.cx.settings.limits.binding_bytes {
+        let why = "the queues of other nodes have reached their memory limit".to_owned();
+        return note_ignored(router, member, &announced, why, turn);
+    }
+    let filter = match Selector::parse(&announced.filter) {
+        Ok(filter) => filter,
+        Err(error) => return note_ignored(router, member, &announced, error.to_string(), turn),
+    };
+    let id = QueueId(router.cx.new_id(turn));
+    let Some(of) = router.cluster.members.get_mut(&member) else {
+        return;
+    };
+    of.bindings += 1;
+    of.confirmed += 1;
+    let name = announced.cluster_name.clone();
+    let bindings = &mut router.cluster.bindings;
+    let former = bindings.nearest(&name).map(RemoteBinding::passed_on);
+    bindings.insert(Box::new(RemoteBinding {
+        id,
+        member,
+        announced,
+        filter,
+        consumers: RemoteConsumers::default(),
+        generation: of.generation,
+    }));
+    store_binding(router, id, false, turn);
+    pass_on_path_change(router, &name, former, turn);
+    binding_appeared(router, id, turn);
+}
+
+/// Moves a binding to its member's current generation, whose list names its consumers anew.
+fn confirm_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    let Some(binding) = router.cluster.bindings.get_mut(id) else {
+        return;
+    };
+    if let Some(member) = router.cluster.members.get_mut(&binding.member)
+        && binding.generation != member.generation
+    {
+        binding.generation = member.generation;
+        member.confirmed += 1;
+    }
+    for selector in std::mem::take(&mut binding.consumers).selectors() {
+        pass_on(router, id, CONSUMER_CLOSED, Some(&selector), turn);
+    }
+}
+
+/// Replaces what is known of a binding, except its distance and its consumers.
+fn update_binding(router: &mut Router, id: QueueId, new: Announcement, turn: &mut Turn<'_>) {
+    let Some(binding) = router.cluster.bindings.get(id) else {
+        return;
+    };
+    let (member, distance) = (binding.member, binding.announced.distance);
+    let announced = Announcement { distance, ..new };
+    if announced == binding.announced {
+        return;
+    }
+    let filter = match Selector::parse(&announced.filter) {
+        Ok(filter) => filter,
+        Err(error) => {
+            note_ignored(router, member, &announced, error.to_string(), turn);
+            return remove_binding(router, id, turn);
+        }
+    };
+    let Some(mut binding) = router.cluster.bindings.remove(id) else {
+        return;
+    };
+    let former = std::mem::replace(&mut binding.announced, announced);
+    binding.filter = filter;
+    let has_moved = former.address != binding.announced.address;
+    router.cluster.bindings.insert(binding);
+    store_binding(router, id, false, turn);
+    if has_moved {
+        // Artemis takes only the filter from an update.
+        pass_on(router, id, BINDING_REMOVED, None, turn);
+        pass_on(router, id, BINDING_ADDED, None, turn);
+        binding_vanished(router, &former, turn);
+        binding_appeared(router, id, turn);
+    } else {
+        pass_on(router, id, BINDING_UPDATED, None, turn);
+    }
+}
+
+fn remove_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    let bindings = &mut router.cluster.bindings;
+    let name = bindings.get(id).map(|it| &it.announced.cluster_name);
+    let former = name.and_then(|name| bindings.nearest(name));
+    let former = former.map(RemoteBinding::passed_on);
+    let Some(binding) = bindings.remove(id) else {
+        return;
+    };
+    if let Some(member) = router.cluster.members.get_mut(&binding.member) {
+        member.bindings -= 1;
+        member.confirmed -= usize::from(binding.generation == member.generation);
+    }
+    store_binding(router, id, false, turn);
+    pass_on_path_change(router, &binding.announced.cluster_name, former, turn);
+    binding_vanished(router, &binding.announced, turn);
+}
+
+fn add_consumer(router: &mut Router, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
+    if let Some(binding) = router.cluster.bindings.get_mut(id) {
+        let selector = binding.consumers.add(selector);
+        pass_on(router, id, CONSUMER_CREATED, Some(selector), turn);
+    }
+}
+
+fn remove_consumer(router: &mut Router, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
+    let binding = router.cluster.bindings.get_mut(id);
+    if let Some(selector) = binding.and_then(|it| it.consumers.remove(selector)) {
+        pass_on(router, id, CONSUMER_CLOSED, Some(selector), turn);
+    }
+}
+
+/// Logs the first binding of a member's list that cannot be used.
+fn note_ignored(
+    router: &mut Router,
+    member: MemberId,
+    announced: &Announcement,
+    why: String,
+    turn: &mut Turn<'_>,
+) {
+    if let Some(member) = router.cluster.members.get_mut(&member)
+        && !std::mem::replace(&mut member.has_ignored, true)
+    {
+        turn.notices.push(Notice::RemoteQueueIgnored {
+            node_id: member.node_id.clone(),
+            queue: Arc::from(announced.queue_name()),
+            why,
+        });
+    }
+}
+
+/// Continues the sweep until it or the work budget ends: removes the bindings of members that have left, and those that a
+/// member's complete list has not named.
+pub(crate) fn continue_sweep(router: &mut Router, turn: &mut Turn<'_>) {
+    while let Some(sweep) = &mut router.cluster.sweep
+        && !router.cx.is_exhausted()
+    {
+        router.cx.spend(1);
+        let Some(binding) = router.cluster.bindings.next_after(sweep.after) else {
+            router.cluster.sweep = None;
+            return;
+        };
+        let (id, stores_again) = (binding.id, sweep.stores_again);
+        sweep.after = id;
+        let member = router.cluster.members.get(&binding.member);
+        if member.is_none_or(|member| binding.generation < member.complete) {
+            router.cx.spend(BINDING / 2);
+            remove_binding(router, id, turn);
+        } else if stores_again {
+            router.cx.spend(BINDING / 2);
+            store_binding(router, id, true, turn);
+        }
+    }
+}

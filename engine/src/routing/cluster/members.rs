@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Adds and removes members, and creates their store-and-forward queues.
+
+use std::sync::Arc;
+
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::ha::cluster::MessageLoadBalancing;
+use hind_model::id::QueueId;
+
+use super::stored::restore_bindings;
+use crate::cluster::member::{Member, MemberId};
+use crate::routing::Router;
+use crate::routing::bindings::NewQueue;
+use crate::settings::Settings;
+use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
+use crate::turn::Turn;
+
+impl Router {
+    /// Adds a member of the cluster connection with this index, unless it is known. Returns the name of its
+    /// store-and-forward queue, which exists afterwards.
+    pub(crate) fn add_member(
+        &mut self,
+        connection: usize,
+        node_id: &str,
+        turn: &mut Turn<'_>,
+    ) -> Arc<str> {
+        let settings = self.cx.settings.clone();
+        let name: Arc<str> = format!("{}{node_id}", name_prefix(&settings, connection)).into();
+        let queue = ensure_queue(self, &name, turn);
+        let known = self.cluster.find_member(connection, node_id);
+        if let Some(member) = known.and_then(|id| self.cluster.members.get_mut(&id)) {
+            member.queue = queue;
+            return name;
+        }
+        let of = settings.cluster.connections.get(connection);
+        let balancing = of.map_or(MessageLoadBalancing::Off, |it| it.message_load_balancing);
+        let member = Member::new(connection, node_id.into(), (queue, name.clone()), balancing);
+        let id = MemberId(self.cx.new_id(turn));
+        self.cluster.members.insert(id, member);
+        name
+    }
+
+    /// Records that the bridge to a member has connected or lost its connection. The member's bindings stay either way.
+    pub(crate) fn set_member_connected(
+        &mut self,
+        connection: usize,
+        node_id: &str,
+        is_connected: bool,
+        is_hind: bool,
+        _: &mut Turn<'_>,
+    ) {
+        let id = self.cluster.find_member(connection, node_id);
+        let Some(member) = id.and_then(|id| self.cluster.members.get_mut(&id)) else {
+            return;
+        };
+        member.is_connected = is_connected;
+        match is_connected {
+            true => member.is_hind = is_hind,
+            false => member.is_listening = false,
+        }
+    }
+
+    /// Removes a member that has left for good. Nothing is routed to it any more. Its store-and-forward queue is deleted if
+    /// it is empty.
+    pub(crate) fn remove_member(&mut self, connection: usize, node_id: &str, turn: &mut Turn<'_>) {
+        let id = self.cluster.find_member(connection, node_id);
+        let Some(member) = id.and_then(|id| self.cluster.members.remove(&id)) else {
+            return;
+        };
+        if member.bindings > 0 {
+            self.cluster.begin_sweep(false);
+        }
+        let address = self.cx.state.addresses.id(&member.queue_name);
+        if self.cx.state.message_count(member.queue) == 0 {
+            self.delete_queue(None, member.queue, turn);
+            let address = address.and_then(|id| self.cx.state.addresses.get(id));
+            if let Some(address) = address.filter(|it| it.queues.is_empty()) {
+                self.delete_address(None, address.record.id, turn);
+            }
+        }
+    }
+}
+
+/// After recovery: adds a member for each store-and-forward queue of a configured cluster connection, with its stored
+/// bindings. They are then in `Router::cluster.members`, not connected.
+pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
+    let settings = router.cx.settings.clone();
+    let prefix = format!("{}{INFIX}", settings.cluster.internal_prefix);
+    let addresses = &router.cx.state.addresses;
+    let addresses = addresses.by_name_from(std::ops::Bound::Included(&prefix));
+    let names = addresses.map(|address| address.record.name.clone());
+    let names = Vec::from_iter(names.take_while(|name| is_store_and_forward(&settings, name)));
+    for name in names {
+        // A node id has no dot, whereas the name of a cluster connection may.
+        let Some((_, node_id)) = name.rsplit_once('.') else {
+            continue;
+        };
+        let start = &name[..name.len() - node_id.len()];
+        let mut connections = 0..settings.cluster.connections.len();
+        if let Some(connection) = connections.find(|it| name_prefix(&settings, *it) == start) {
+            router.add_member(connection, node_id, turn);
+        }
+    }
+    restore_bindings(router, turn);
+}
+
+/// The start of the names of a cluster connection's store-and-forward queues.
+fn name_prefix(settings: &Settings, connection: usize) -> String {
+    let cluster = &settings.cluster;
+    let name = cluster
+        .connections
+        .get(connection)
+        .map_or("", |it| &it.name);
+    format!("{}{INFIX}{name}.", cluster.internal_prefix)
+}
+
+/// The store-and-forward queue of this name, created if it is missing.
+pub(super) fn ensure_queue(router: &mut Router, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
+    let existing = router.cx.state.queues.named(name).map(|it| it.id());
+    let id = existing.unwrap_or_else(|| {
+        let routing = RoutingType::Multicast;
+        let new = NewQueue {
+            name: name.clone(),
+            address: router.ensure_address(None, name, &[routing], false, turn),
+            routing,
+            filter: Arc::default(),
+            user: Arc::default(),
+            // No defaults from the address settings: most of them would lose or hold back messages.
+            options: QueueOptions {
+                group_buckets: Some(0),
+                auto_delete: Some(false),
+                ..QueueOptions::default()
+            },
+            durable: true,
+            auto_created: false,
+        };
+        router.create_queue(None, new, turn)
+    });
+    let state = &mut router.cx.state;
+    if let Some(queue) = state.queues.get_mut(id) {
+        queue.internal = true;
+        queue.is_unroutable = true;
+        if let Some(address) = state.addresses.get_mut(queue.address_id()) {
+            address.internal = true;
+        }
+    }
+    id
+}

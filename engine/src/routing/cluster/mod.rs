@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routing in a cluster: exchanging bindings with the members, choosing between local and remote queues, and putting
+//! messages on store-and-forward queues.
+//!
+//! The bridges call [`members`] and [`inbound`]. The router calls the rest, and skips all of it while there are no members.
+
+pub(crate) mod balance;
+pub(crate) mod forward;
+pub(crate) mod inbound;
+pub(crate) mod members;
+pub(crate) mod outbound;
+pub(super) mod remote_address;
+mod stored;

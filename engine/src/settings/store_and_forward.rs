@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The names and address settings of store-and-forward queues.
+
+use std::time::Duration;
+
+use hind_model::address::settings::{AddressFullPolicy, AddressSettings, DeletionPolicy};
+
+use super::Settings;
+
+/// What follows `internal-naming-prefix` in their names.
+pub(crate) const INFIX: &str = "sf.";
+
+/// Whether this is the name of a store-and-forward queue, or of its address.
+pub(crate) fn is_store_and_forward(settings: &Settings, name: &str) -> bool {
+    let rest = name.strip_prefix(&*settings.cluster.internal_prefix);
+    rest.is_some_and(|rest| rest.starts_with(INFIX))
+}
+
+/// Overrides the settings that would lose, reorder or refuse messages which are already acknowledged to their producers.
+/// The size limits stay, and decide when paging begins.
+pub(crate) fn make_lossless(settings: AddressSettings) -> AddressSettings {
+    AddressSettings {
+        address_full_policy: AddressFullPolicy::Page,
+        page_limit_bytes: None,
+        page_limit_messages: None,
+        page_full_policy: None,
+        max_delivery_attempts: None,
+        redelivery_delay: Duration::ZERO,
+        redistribution_delay: None,
+        slow_consumer_threshold: None,
+        retroactive_message_count: 0,
+        config_delete_queues: DeletionPolicy::Off,
+        config_delete_addresses: DeletionPolicy::Off,
+        ..settings
+    }
+}
