@@ -90,6 +90,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.queue }} on {{ $labels.instance }} has consumers, but a message has waited for {{ $value | humanizeDuration }}. `hind why` names the cause."
+      - alert: HindBridgeDown
+        expr: artemis_bridge_up == 0 and artemis_bridge_waiting_messages > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} on {{ $labels.instance }} does not forward, and messages wait on {{ $labels.queue }}. `hind why` names the cause."
       - alert: HindQueueWithoutConsumer
         expr: delta(artemis_message_count{queue!~"(DLQ|ExpiryQueue|EXP)(\\..*)?"}[15m]) > 0 and artemis_consumer_count == 0
         for: 30m

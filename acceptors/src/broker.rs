@@ -129,7 +129,7 @@ impl Broker {
         peers.start(&turn);
         turn.submit(Input::Start);
         if let Some(cluster) = &cluster {
-            cluster::join(cluster, peers.broadcast_name(), &turn);
+            cluster::join(cluster, &peers.broadcasts, peers.broadcast_name(), &turn);
         }
         if let Some(store) = &store {
             let turn = Arc::clone(&turn);

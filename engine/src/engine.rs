@@ -8,6 +8,7 @@ mod deferred;
 mod disk;
 mod dispatch;
 mod jobs;
+mod outgoing;
 mod query;
 mod reload;
 mod scan;
@@ -21,9 +22,9 @@ use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand,
 };
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, TransactionId};
-use hind_model::outgoing::OutgoingId;
 use hind_model::terminus::TerminusCommand;
 
+use crate::bridge::Bridges;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::delivery::Consumers;
@@ -75,6 +76,7 @@ pub struct Engine {
     transactions: Transactions,
     termini: Termini,
     mqtt_sessions: MqttSessions,
+    bridges: Bridges,
     management: Management,
     metadata: MetadataCounts,
     connection_names: ConnectionNames,
@@ -100,6 +102,7 @@ impl Engine {
             transactions: Transactions::default(),
             termini: Termini::default(),
             mqtt_sessions: MqttSessions::default(),
+            bridges: Bridges::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
             scans: Scans::default(),
@@ -176,6 +179,8 @@ impl Engine {
         self.transactions
             .large_commits
             .resume(&mut self.router.cx, true);
+        self.bridges.start(&mut self.router, turn);
+        self.deploy_bridges(turn);
         self.scans.start(&self.router, turn.now.monotonic);
         let facts = &self.router.cx.settings.management;
         self.management.sampler.start(facts, turn.now.monotonic);
@@ -243,10 +248,7 @@ impl Engine {
                     .xa(&mut self.router, from, session, command, ticket, turn)
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
-            Command::Outgoing(OutgoingId::Node(number), report) => self
-                .management
-                .request_of_node(NodeRequest::Report(number, report)),
-            Command::Outgoing(OutgoingId::Engine(_), _) => {}
+            Command::Outgoing(id, report) => self.outgoing_report(from, id, report, turn),
             Command::Advisory(command) => self.router.advisory_command(from, command, turn),
             Command::Resource(session, resource, ticket) => {
                 self.router.resource(from, session, &resource, ticket, turn)

@@ -5,6 +5,7 @@
 pub mod address;
 pub mod audit;
 mod body_references;
+mod bridge;
 mod capacity;
 pub mod client_session;
 mod cluster;

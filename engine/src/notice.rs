@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Events for the broker's log. The engine does no I/O, so the host turns notices into log lines.
 
+pub mod bridge;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -256,6 +258,8 @@ pub enum Notice {
         /// What is wrong.
         why: String,
     },
+    /// An event of the bridge with this name.
+    Bridge(Arc<str>, bridge::BridgeEvent),
     /// Progress of the journal's recovery.
     Recovering {
         /// Segments read so far.

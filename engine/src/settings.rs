@@ -2,6 +2,7 @@
 //! The engine's settings, and their changes at run time by a reload or by management.
 
 pub(crate) mod address_json;
+pub(crate) mod bridge_json;
 pub(crate) mod divert_json;
 pub mod reload;
 pub mod runtime;

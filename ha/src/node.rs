@@ -200,6 +200,7 @@ impl Node {
             Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
             Input::Discovered(group, address, is_there) => {
                 self.membership.discovered(&group, &address, is_there);
+                self.engine.discovered(group, address, is_there);
             }
             Input::Client(_, commands) if Membership::is_sender(&commands) => {
                 self.on_link_commands(commands, now.monotonic, effects);
@@ -207,8 +208,8 @@ impl Node {
             Input::OutgoingEnded(OutgoingId::Node(number), reason) => {
                 self.on_link_end(number, reason, now.monotonic, effects);
             }
-            Input::OutgoingEnded(..) => {}
             Input::Connected(_)
+            | Input::OutgoingEnded(OutgoingId::Engine(_), _)
             | Input::Introduced(..)
             | Input::Rejected(..)
             | Input::Client(..)
@@ -411,6 +412,9 @@ impl Node {
             Input::DiskSpace(space) => engine.disk_space(space, turn),
             Input::Configuration(settings) => engine.reconfigure(*settings, turn),
             Input::Managed(ticket, answer) => engine.host_answered(ticket, *answer, turn),
+            Input::OutgoingEnded(OutgoingId::Engine(number), reason) => {
+                engine.outgoing_ended(number, reason, turn)
+            }
             Input::Time => engine.expire(turn),
             Input::Start
             | Input::Disk(_)
@@ -424,7 +428,7 @@ impl Node {
             | Input::HostState(_)
             | Input::Query(_)
             | Input::Reached(..)
-            | Input::OutgoingEnded(..)
+            | Input::OutgoingEnded(OutgoingId::Node(_), _)
             | Input::Discovered(..)
             | Input::Store(_) => {
                 unreachable!("`step` handles the inputs that are not the engine's")

@@ -19,6 +19,7 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::Report(number, report) => {
             node.on_link_report(number, *report, now.monotonic, effects)
         }
+        NodeRequest::Discover => node.update_searches(effects),
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {
                 store.enable_failover_on_shutdown();

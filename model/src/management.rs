@@ -31,6 +31,12 @@ pub enum Kind {
     Acceptor,
     /// A divert.
     Divert,
+    /// A Core bridge.
+    Bridge,
+    /// A cluster connection.
+    ClusterConnection,
+    /// A broadcast group.
+    BroadcastGroup,
 }
 
 /// A manageable resource.

@@ -4,6 +4,7 @@
 #![forbid(unsafe_code)]
 
 pub mod access;
+mod bridges;
 pub mod broker;
 pub mod console;
 mod cookies;

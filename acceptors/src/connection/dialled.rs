@@ -14,7 +14,7 @@ use hind_model::protocol::{self, Outbound};
 
 use super::admission::Admission;
 use super::wire::Wire;
-use super::{Connection, End, Entrance, Protocol, SharedContext};
+use super::{Connection, End, Entrance, SharedContext};
 use crate::socket::Socket;
 
 impl Connection {
@@ -26,7 +26,7 @@ impl Connection {
         mut first: Outbound,
     ) -> Box<Self> {
         let facts = ConnectionFacts {
-            protocol: Protocol::Core.word(),
+            protocol: ConnectionFacts::OUTGOING,
             remote: socket.tcp().peer_addr().ok(),
             local: socket.tcp().local_addr().ok(),
             proxy: None,

@@ -111,9 +111,11 @@ impl Announcer {
                 "address settings",
                 "diverts",
                 "addresses",
+                "bridges",
             ]
             .map(|what| server::RELOADING.line(format!("Reloading configuration: {what}")))
             .to_vec(),
+            Notice::Bridge(name, event) => vec![super::bridge_lines::line(&name, event)],
             Notice::Audit(logger, text) => vec![Line::audit(logger, text)],
             Notice::Plugin(text) => vec![Line {
                 logger: super::line::Logger::Plugin,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The appenders of the log, the catalogue of messages, and the lines for the node's events.
 
+mod bridge_lines;
 pub mod catalogue;
 pub(crate) mod cluster_lines;
 pub mod escape;

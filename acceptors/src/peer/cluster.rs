@@ -70,17 +70,19 @@ impl ClusterOptions {
 
 /// Gives a running broker a cluster connection. Its links use the dialer of the broker's options.
 pub fn start(options: &ClusterOptions, _dialer: Dialer, turn: &Arc<Turn>) {
-    join(options, &discovery::broadcast_name(), turn);
+    let broadcasts = discovery::Broadcasts::default();
+    join(options, &broadcasts, &discovery::broadcast_name(), turn);
 }
 
 /// Starts the broadcasts under `name`, and passes the cluster connection to the node.
-pub(crate) fn join(options: &ClusterOptions, name: &str, turn: &Turn) {
+pub(crate) fn join(
+    options: &ClusterOptions,
+    broadcasts: &discovery::Broadcasts,
+    name: &str,
+    turn: &Turn,
+) {
     for group in &options.announce {
-        tokio::spawn(discovery::announce(
-            group.clone(),
-            name.to_owned(),
-            Arc::default(),
-        ));
+        broadcasts.spawn(group.clone(), name.to_owned(), Arc::default());
     }
     let user = Box::new(options.user.clone());
     turn.submit(Input::Join(user, options.connections()));

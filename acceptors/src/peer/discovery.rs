@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Discovery by UDP multicast: `<broadcast-group>` and `<discovery-group>`.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use hind_core::codec::announcement::Announcement;
 use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup, UdpGroup};
 use socket2::{Domain, Socket, Type};
 use tokio::net::UdpSocket;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use crate::logging::catalogue::peers;
 use crate::system::entropy;
@@ -27,6 +28,34 @@ const DATAGRAM_MAX: usize = 65_536;
 pub(super) fn broadcast_name() -> String {
     // A node without randomness does not start at all.
     format!("{:032x}", entropy::node_seed().unwrap_or_default())
+}
+
+/// The names of the broadcast groups that an operator has stopped.
+#[derive(Debug, Default)]
+pub(crate) struct Broadcasts(watch::Sender<BTreeSet<Arc<str>>>);
+
+impl Broadcasts {
+    /// Runs [`announce`] in a task, whenever the group is not stopped.
+    pub(super) fn spawn(&self, group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
+        let stopped = self.0.clone();
+        tokio::spawn(async move {
+            let (mut changes, name) = (stopped.subscribe(), group.name.as_str());
+            while changes.wait_for(|it| !it.contains(name)).await.is_ok() {
+                tokio::select! {
+                    () = announce(group.clone(), me.clone(), Arc::clone(&newcomer)) => {}
+                    _ = changes.wait_for(|it| it.contains(name)) => {}
+                }
+            }
+        });
+    }
+
+    /// Starts or stops a group.
+    pub(crate) fn switch(&self, name: Arc<str>, is_started: bool) {
+        self.0.send_if_modified(|stopped| match is_started {
+            true => stopped.remove(&name),
+            false => stopped.insert(name),
+        });
+    }
 }
 
 /// Announces this broker periodically, and at once when `newcomer` is notified. `me` is unique to this run.

@@ -54,6 +54,7 @@ pub struct Peers {
     recent_names: Mutex<VecDeque<String>>,
     newcomer: Arc<Notify>,
     broadcast_name: OnceLock<String>,
+    pub(crate) broadcasts: discovery::Broadcasts,
     resolved: Resolved,
     turn: OnceLock<Weak<Turn>>,
     /// The rate limit for warnings that a remote host can cause.
@@ -110,7 +111,7 @@ impl Peers {
         let me = self.broadcast_name().to_owned();
         for group in &options.announce {
             let newcomer = Arc::clone(&self.newcomer);
-            tokio::spawn(discovery::announce(group.clone(), me.clone(), newcomer));
+            self.broadcasts.spawn(group.clone(), me.clone(), newcomer);
         }
         if let Some(group) = &options.discover {
             let peers = Arc::clone(self);

@@ -30,6 +30,10 @@ impl Supervisor {
                 web.iter().for_each(|it| it.clear_login_cache());
                 self.answer(ticket, Ok(Json::Null));
             }
+            HostRequest::Broadcast(name, is_started) => {
+                self.context.peers.broadcasts.switch(name, is_started);
+                self.answer(ticket, Ok(Json::Null));
+            }
             HostRequest::ReloadAcceptor(name) => {
                 let keys = self.acceptors.keys_of(&name);
                 self.in_background(ticket, move || {

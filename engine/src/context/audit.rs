@@ -27,7 +27,7 @@ impl Context {
         what: impl FnOnce() -> String,
         turn: &mut Turn<'_>,
     ) {
-        if self.settings.audit.is_enabled(logger) {
+        if self.settings.audit.is_enabled(logger) && !self.is_outgoing(client) {
             let text = format!("AMQ{number}: User {} {}", self.caller_of(client), what());
             turn.notices.push(Notice::Audit(logger, text));
         }
@@ -47,6 +47,7 @@ impl Context {
     /// Audits a command before it is executed, whatever its outcome.
     pub(crate) fn audit_command(&self, from: ConnectionId, command: &Command, turn: &mut Turn<'_>) {
         match command {
+            _ if self.is_outgoing(from) => {}
             Command::Session(id, SessionCommand::Open { identity, .. }) => {
                 self.audit_session(from, *id, identity, turn);
             }
@@ -138,7 +139,7 @@ impl Context {
         let Some(of) = self.clients.get(client) else {
             return;
         };
-        if !self.settings.audit.resource {
+        if !self.settings.audit.resource || self.is_outgoing(client) {
             return;
         }
         let protocol = of.facts.protocol;

@@ -79,7 +79,7 @@ impl Context {
 
     /// The number of client connections.
     pub(crate) fn client_count(&self) -> usize {
-        self.clients.len()
+        self.clients.len() - self.outgoing.len()
     }
 
     /// Checks that the session's user has a permission on an address or FQQN.

@@ -7,6 +7,7 @@ pub(crate) mod callers;
 mod clients;
 mod denials;
 mod memory;
+pub(crate) mod outgoing;
 pub(crate) mod plugin_log;
 mod schedule;
 pub(crate) mod unfinished;
@@ -35,6 +36,7 @@ use crate::turn::Turn;
 use callers::Callers;
 use clients::Checks;
 use denials::Denials;
+use outgoing::Forwarded;
 use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
@@ -50,6 +52,8 @@ pub(crate) struct Context {
     pub gate: Gate,
     /// Boxed, because the map moves its values.
     pub clients: IdMap<ConnectionId, Box<Client>>,
+    /// The connections in `clients` that this broker has made, each with the counts of its closed consumers.
+    pub outgoing: BTreeMap<ConnectionId, Forwarded>,
     /// The callers of management queries, which have no connection.
     pub callers: Callers,
     /// The connections whose producers are blocked.
@@ -83,6 +87,8 @@ pub(crate) struct Context {
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
     alarms: BTreeSet<(u64, QueueId)>,
     next_id: u64,
+    /// How many ids before the end of a block the next one is reserved; see [`Context::reserve_ids_ahead`].
+    id_margin: u64,
 }
 
 /// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
@@ -102,6 +108,7 @@ impl Context {
             settings,
             gate: Gate::default(),
             clients: IdMap::default(),
+            outgoing: BTreeMap::new(),
             callers: Callers::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),
@@ -120,6 +127,7 @@ impl Context {
             waiting: BTreeMap::new(),
             alarms: BTreeSet::new(),
             next_id: 1,
+            id_margin: 0,
         }
     }
 
@@ -138,14 +146,26 @@ impl Context {
 
     /// Allocates an id that has never been used. Reserves a new block in the journal when the last one is used up.
     pub(crate) fn new_id(&mut self, turn: &mut Turn<'_>) -> u64 {
-        if self.next_id >= self.state.id_counter {
-            let record = Record::IdCounter(self.next_id + ID_BLOCK);
-            turn.storage.append(&record, false, false);
-            self.state.apply(&record, turn.storage.live());
+        if self.next_id + self.id_margin >= self.state.id_counter {
+            self.reserve_ids(turn);
         }
         let id = self.next_id;
         self.next_id += 1;
         id
+    }
+
+    /// From now on, makes each block of ids durable long before its first id is used. Otherwise a crash could give the id of
+    /// a non-durable message to another message, which matters once other brokers remember ids.
+    pub(crate) fn reserve_ids_ahead(&mut self, turn: &mut Turn<'_>) {
+        if std::mem::replace(&mut self.id_margin, ID_BLOCK / 2) == 0 {
+            self.reserve_ids(turn);
+        }
+    }
+
+    fn reserve_ids(&mut self, turn: &mut Turn<'_>) {
+        let record = Record::IdCounter(self.state.id_counter.max(self.next_id + ID_BLOCK));
+        turn.storage.append(&record, false, self.id_margin > 0);
+        self.state.apply(&record, turn.storage.live());
     }
 
     /// An upper bound of all message ids so far.

@@ -63,7 +63,7 @@ impl Context {
         turn: &mut Turn<'_>,
     ) {
         self.log(LogSessions, turn, || {
-            let client = self.clients.get(of);
+            let client = self.clients.get(of).filter(|_| !self.is_outgoing(of));
             let remote = client.filter(|it| it.sessions.contains_key(&id))?.facts.remote();
             Some(match change {
                 Change::Opened => format!(
@@ -101,7 +101,8 @@ impl Context {
     ) {
         self.log(LogConsumers, turn, || {
             let (of, id) = (key.0, key.1.0);
-            let session = self.state.queues.get(queue)?.session_of(key)?;
+            let session = self.state.queues.get(queue)?.session_of(key);
+            let session = session.filter(|_| !self.is_outgoing(of))?;
             Some(match change {
                 Change::Opened => {
                     format!("AMQ841005: created consumer with ID: {id}, with session name: {of}-{session}")

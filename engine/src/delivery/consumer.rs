@@ -222,7 +222,9 @@ impl Consumers {
         router
             .cx
             .log_consumer((from, id), queue_id, Change::Opened, turn);
-        router.notify_of_consumer((from, id), queue_id, None, turn);
+        if !router.cx.is_outgoing(from) {
+            router.notify_of_consumer((from, id), queue_id, None, turn);
+        }
         router.replay_advisories(queue_id, turn);
         Ok(queue_id)
     }
@@ -239,7 +241,8 @@ pub(crate) fn make_exclusive(cx: &mut Context, key: ConsumerKey) {
 }
 
 /// Closes a consumer. After an orderly close its unsettled messages are released. After a broken connection (`failed`)
-/// they count a delivery attempt, so that a message that crashes its consumers ends in the dead-letter address.
+/// they count a delivery attempt, so that a message that crashes its consumers ends in the dead-letter address. The
+/// broken link of a bridge is no fault of its messages.
 pub(crate) fn close_consumer(
     router: &mut Router,
     key: ConsumerKey,
@@ -262,10 +265,13 @@ pub(crate) fn close_consumer(
     let Some(mut consumer) = queue.remove_consumer(key) else {
         return;
     };
-    let unsettled = consumer.unsettled.drain();
     queue.no_local_of = None;
-    router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
-    let outcome = if failed {
+    let is_bridge = router.cx.count_forwarded(key.0, &consumer);
+    let unsettled = consumer.unsettled.drain();
+    if !is_bridge {
+        router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
+    }
+    let outcome = if failed && !is_bridge {
         Outcome::Failed
     } else {
         Outcome::Released

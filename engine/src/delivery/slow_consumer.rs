@@ -64,6 +64,9 @@ impl Consumers {
             };
             let name = queue.name().clone();
             for (consumer, rate) in queue.slow_consumers(least, waiting, now) {
+                if router.cx.is_outgoing(consumer.0) {
+                    continue;
+                }
                 turn.notices.push(Notice::SlowConsumer {
                     queue: name.clone(),
                     client: consumer.0,

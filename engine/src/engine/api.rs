@@ -84,6 +84,7 @@ impl Engine {
     /// Sets the topology that is announced to clients.
     pub fn set_topology(&mut self, topology: &Topology) {
         self.management.set_topology(topology);
+        self.bridges.set_members(&topology.members);
     }
 
     /// The topology from the last [`Engine::set_topology`].
@@ -120,7 +121,14 @@ impl Engine {
 
     /// Takes the pending requests that the node or the host must carry out.
     pub fn take_node_requests(&mut self) -> Vec<NodeRequest> {
-        self.management.take_node_requests()
+        let mut requests = self.management.take_node_requests();
+        requests.extend(
+            self.bridges
+                .take_group_change()
+                .then_some(NodeRequest::Discover),
+        );
+        requests.extend(self.bridges.take_requests().map(NodeRequest::Outgoing));
+        requests
     }
 
     /// Starts or resumes the merge of a peer's journal tail. With `parks`, its messages are not delivered: they wait for an

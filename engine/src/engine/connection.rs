@@ -28,6 +28,9 @@ impl Engine {
         facts: Arc<ConnectionFacts>,
         turn: &mut Turn<'_>,
     ) {
+        if facts.protocol == ConnectionFacts::OUTGOING {
+            self.mark_outgoing(client);
+        }
         if let Some(client) = self.router.cx.clients.get_mut(client) {
             client.facts = facts;
             client.since = turn.now.wall;
@@ -143,6 +146,9 @@ impl Engine {
             self.metadata.forget(*session);
         }
         self.router.cx.blocks.forget(client);
+        if let Some(forwarded) = self.router.cx.outgoing.remove(&client) {
+            self.bridges.connection_closed(client, forwarded);
+        }
     }
 
     /// Names a connection, and closes the one that its client had before.
@@ -166,6 +172,7 @@ impl Engine {
 
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
+        self.bridges.shut_down();
         let clients = self.router.cx.clients.keys();
         turn.events
             .extend(clients.map(|client| (client, Event::Stopping)));

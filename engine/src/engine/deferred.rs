@@ -160,8 +160,10 @@ impl Engine {
 
     /// The number of connections whose end has not been reported.
     pub fn connected_count(&self) -> usize {
-        let backlogs = self.deferred.by_client.values();
-        self.client_count() - backlogs.filter(|it| it.has_disconnected).count()
+        let backlogs = self.deferred.by_client.iter();
+        let ended =
+            backlogs.filter(|(id, it)| it.has_disconnected && !self.router.cx.is_outgoing(**id));
+        self.client_count() - ended.count()
     }
 
     /// Handles deferred input. The connections share the work budget equally.

@@ -93,6 +93,12 @@ const JOBS: &[Job] = &[
                 .run(&mut engine.router.cx, turn.now)
         },
     },
+    // The retries of bridges, and their time limit for finishing.
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, _| engine.bridges.deadline(),
+        run: |engine, turn| engine.bridges.expire(&mut engine.router, turn),
+    },
     // Settlements and rollbacks of many messages.
     Job {
         trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.settlements.is_empty()),
@@ -137,7 +143,11 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.router.cx)),
         deadline: |engine, now| at_once(engine.management.can_reply(&engine.router.cx), now),
-        run: |engine, turn| engine.management.continue_replies(&mut engine.router, turn),
+        run: |engine, turn| {
+            engine
+                .management
+                .continue_replies(&mut engine.router, &engine.bridges, turn)
+        },
     },
     // CONNECTs that have waited for the end of an MQTT session.
     Job {
@@ -240,6 +250,20 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_flushes()),
         deadline: |_, _| None,
         run: |engine, turn| engine.consumers.end_flushes(&mut engine.router.cx, turn),
+    },
+    // Cluster bridges for a changed topology, and messages for members. The node takes requests only once in a turn.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.bridges.has_cluster_work(&engine.router)),
+        deadline: |Engine {
+                       bridges, router, ..
+                   },
+                   now| {
+            at_once(
+                bridges.has_cluster_work(router) || bridges.has_requests(),
+                now,
+            )
+        },
+        run: |engine, turn| engine.bridges.serve_cluster(&mut engine.router, turn),
     },
     // Page writes and page cursors.
     Job {

@@ -25,9 +25,13 @@ impl Engine {
         let left = work.allow(work.budget());
         let from = self.router.cx.callers.add(caller.clone());
         let (router, transactions) = (&mut self.router, &mut self.transactions);
-        let call = self
-            .management
-            .call(router, transactions, from, SESSION, turn);
+        let call = self.management.call(
+            router,
+            (transactions, &mut self.bridges),
+            from,
+            SESSION,
+            turn,
+        );
         let begun = call.begin_query(caller, query, availability);
         self.management.await_answer(from, ticket, &begun);
         match begun {

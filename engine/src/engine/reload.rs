@@ -24,6 +24,7 @@ impl Engine {
         self.management
             .reopen_changed_acceptors(&self.router.cx, &before.management.acceptors);
         self.router.cx.forget_grants();
+        self.deploy_bridges(turn);
         self.router.redeploy_all(turn);
     }
 }

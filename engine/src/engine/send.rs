@@ -210,7 +210,7 @@ impl Engine {
         }
         let Some(executed) = self.management.execute(
             &mut self.router,
-            &mut self.transactions,
+            (&mut self.transactions, &mut self.bridges),
             from,
             session,
             send,

@@ -33,6 +33,9 @@ impl Engine {
         session.since = turn.now.wall;
         if let Some(client) = self.router.cx.clients.get_mut(from) {
             client.sessions.insert(id, Box::new(session));
+            if self.router.cx.is_outgoing(from) {
+                return;
+            }
             self.management.count_session();
             let cx = &mut self.router.cx;
             cx.authentications.succeeded += u64::from(cx.settings.security_enabled);

@@ -61,6 +61,8 @@ fn parameters(request: &Request) -> String {
     let password = match method.as_str() {
         "sendMessage" => parameters.get_mut(5),
         "addUser" | "resetUser" => parameters.get_mut(1),
+        // The last parameter is the password, or JSON that may hold it.
+        "createBridge" => parameters.last_mut(),
         _ => None,
     };
     if let Some(password) = password {
@@ -119,8 +121,12 @@ pub(super) fn audit_end(
         ("pause", false) if is_queue => (601_720, format!("failed to pause queue {name}")),
         ("resume", true) if is_queue => (601_721, format!("has resumed queue {name}")),
         ("resume", false) if is_queue => (601_722, format!("failed to resume queue {name}")),
-        ("pause", true) => (601_731, format!("has paused address {name}")),
-        ("resume", true) => (601_733, format!("has resumed address {name}")),
+        ("pause", true) if on.starts_with("address.") => {
+            (601_731, format!("has paused address {name}"))
+        }
+        ("resume", true) if on.starts_with("address.") => {
+            (601_733, format!("has resumed address {name}"))
+        }
         (_, true) => (
             601_717,
             format!("accessed {method} on management object {on}"),

@@ -66,6 +66,8 @@ pub enum NodeRequest {
     FailOver,
     /// Add a node that has announced itself to the cluster topology.
     Meet(Member),
+    /// Watch the discovery groups among [`Engine::bridge_peers`](crate::engine::Engine::bridge_peers), which have changed.
+    Discover,
     /// Make or end a connection to another broker.
     Outgoing(outgoing::Request),
     /// A report about the node's own outgoing connection with this number.

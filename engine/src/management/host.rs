@@ -36,6 +36,8 @@ pub enum HostRequest {
     ClearLoginCache,
     /// Reload the key store and trust store of the acceptor of this name.
     ReloadAcceptor(Arc<str>),
+    /// Start (`true`) or stop the announcements of the broadcast group of this name.
+    Broadcast(Arc<str>, bool),
     /// Open or close the web server's ports.
     WebServer(WebRequest),
 }

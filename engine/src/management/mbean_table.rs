@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 
 use super::operation::{Attribute, Operation, Type};
-use super::{acceptor, address, broker, divert, queue};
+use super::{
+    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, queue,
+};
 
 const TABLE: &str = include_str!("../../../web/src/mbean/members.txt");
 
@@ -92,6 +94,17 @@ fn jolokia_lists_exactly_the_engines_attributes_and_operations() {
         differences("Queue", queue::OPERATIONS, queue::ATTRIBUTES),
         differences("Acceptor", acceptor::OPERATIONS, acceptor::ATTRIBUTES),
         differences::<(), _>("Divert", &[], divert::ATTRIBUTES),
+        differences("Bridge", bridge::OPERATIONS, bridge::ATTRIBUTES),
+        differences(
+            "ClusterConnection",
+            cluster_connection::OPERATIONS,
+            cluster_connection::ATTRIBUTES,
+        ),
+        differences(
+            "BroadcastGroup",
+            broadcast_group::OPERATIONS,
+            broadcast_group::ATTRIBUTES,
+        ),
     ]
     .concat();
     assert!(differences.is_empty(), "{differences:#?}");

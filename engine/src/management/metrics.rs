@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Attributes that Artemis lacks and `/metrics` needs. Only queries read them; `null` stands for no sample.
+//! Attributes that Artemis lacks and `/metrics` needs. `null` stands for no sample.
 
+use hind_model::ha::cluster::ClusterConnection;
 use hind_model::json::Json;
 use hind_model::message::properties::INGRESS_TIMESTAMP;
 
 use super::operation::{Attribute, Look};
+use super::{bridge, cluster_connection};
 use crate::address::registry::Address;
+use crate::bridge::Bridge;
 use crate::queue::{Entry, Place, Queue};
 
 pub(super) const ADDRESS: &[Attribute<Address>] = &[
@@ -28,6 +31,11 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
         since.map(|at| of.now.wall.saturating_sub(at)).into()
     }),
 ];
+
+pub(super) const BRIDGE: &[Attribute<Bridge>] = &[get("getState", bridge::state)];
+
+pub(super) const CLUSTER_CONNECTION: &[Attribute<ClusterConnection>] =
+    &[get("getBridgeStates", cluster_connection::states)];
 
 const fn get<T>(getter: &'static str, read: fn(Look<'_, T>) -> Json) -> Attribute<T> {
     Attribute { getter, read }

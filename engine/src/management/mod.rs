@@ -2,15 +2,18 @@
 //! The management API, reached by messages to the management address (manual, chapter Management).
 //!
 //! A request names a resource and one of its operations or attributes. Each kind of resource has tables of these, in the
-//! modules `broker`, `address`, `queue`, `acceptor` and `divert`. [`request`] decodes requests and encodes replies; `view` has
+//! modules `broker`, `address`, `queue` and so on. [`request`] decodes requests and encodes replies; `view` has
 //! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns; [`query`] serves
 //! the web server from the same tables.
 
 mod acceptor;
 mod address;
 mod audit;
+mod bridge;
+mod broadcast_group;
 mod broker;
 mod bulk_operation;
+mod cluster_connection;
 pub(crate) mod details;
 mod divert;
 mod explain;
@@ -45,6 +48,7 @@ use hind_model::selector::Selector;
 use hind_model::settings::{AcceptorFacts, BrokerFacts};
 use hind_model::topology::Topology;
 
+use crate::bridge::Bridges;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::callers::Concluded;
@@ -61,6 +65,7 @@ use pending_reply::{Content, PendingReply};
 use request::{Ask, Reply, Request};
 use sampler::Sampler;
 
+pub(crate) use broker::bridge_deployments;
 pub use hind_model::json;
 
 const NO_REQUEST: &str =
@@ -81,6 +86,8 @@ pub(crate) struct Management {
     backup: Backup,
     /// Acceptors that an operator has stopped.
     stopped_acceptors: BTreeSet<Arc<str>>,
+    /// Broadcast groups that an operator has stopped.
+    stopped_broadcasts: BTreeSet<Arc<str>>,
     /// The state of each lock coordinator.
     locks: BTreeMap<Arc<str>, LockState>,
     /// The epoch of a replicated pair.
@@ -187,6 +194,11 @@ impl Management {
         self.connections += 1;
     }
 
+    /// A counted connection has turned out to be outgoing.
+    pub(crate) fn uncount_connection(&mut self) {
+        self.connections -= 1;
+    }
+
     /// Counts a new session.
     pub(crate) fn count_session(&mut self) {
         self.sessions += 1;
@@ -214,7 +226,7 @@ impl Management {
     pub(crate) fn execute(
         &mut self,
         router: &mut Router,
-        transactions: &mut Transactions,
+        subsystems: (&mut Transactions, &mut Bridges),
         from: ConnectionId,
         session: SessionId,
         send: &Send,
@@ -250,7 +262,7 @@ impl Management {
         if router.cx.settings.audit.base || router.cx.settings.audit.resource {
             audit_request(&router.cx, from, &request, turn);
         }
-        let mut call = self.call(router, transactions, from, session, turn);
+        let mut call = self.call(router, subsystems, from, session, turn);
         let outcome = call.answer(&request);
         Ok(Some(call.executed(request, reply, outcome)))
     }
@@ -259,7 +271,7 @@ impl Management {
     pub(crate) fn call<'a, 't>(
         &'a mut self,
         router: &'a mut Router,
-        transactions: &'a mut Transactions,
+        (transactions, bridges): (&'a mut Transactions, &'a mut Bridges),
         from: ConnectionId,
         session: SessionId,
         turn: &'a mut Turn<'t>,
@@ -268,6 +280,7 @@ impl Management {
             management: self,
             router,
             transactions,
+            bridges,
             turn,
             from,
             session,

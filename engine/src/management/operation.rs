@@ -11,6 +11,7 @@ use super::bulk_operation::BulkOperation;
 use super::view::ListJob;
 use super::{Close, Management};
 use crate::address::registry::Address;
+use crate::bridge::Bridges;
 use crate::context::Context;
 use crate::queue::Queue;
 use crate::routing::Router;
@@ -117,6 +118,7 @@ pub struct Call<'a, 't> {
     pub(super) management: &'a mut Management,
     pub(super) router: &'a mut Router,
     pub(super) transactions: &'a mut Transactions,
+    pub(super) bridges: &'a mut Bridges,
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
@@ -149,6 +151,7 @@ impl Call<'_, '_> {
         Look {
             management: self.management,
             router: self.router,
+            bridges: self.bridges,
             cx: &self.router.cx,
             now: self.turn.now,
             at,
@@ -161,6 +164,7 @@ impl Call<'_, '_> {
 pub struct Look<'a, T: ?Sized> {
     pub(super) management: &'a Management,
     pub(super) router: &'a Router,
+    pub(super) bridges: &'a Bridges,
     pub(super) cx: &'a Context,
     pub(crate) now: Now,
     pub(crate) at: &'a T,
@@ -172,6 +176,7 @@ impl<'a, T: ?Sized> Look<'a, T> {
         Look {
             management: self.management,
             router: self.router,
+            bridges: self.bridges,
             cx: self.cx,
             now: self.now,
             at,

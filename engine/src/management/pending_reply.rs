@@ -7,6 +7,7 @@ use super::operation::{Look, Outcome};
 use super::request::Reply;
 use super::view::ListJob;
 use super::{Management, send_reply};
+use crate::bridge::Bridges;
 use crate::context::Context;
 use crate::routing::Router;
 use crate::turn::Turn;
@@ -39,7 +40,12 @@ impl Management {
     }
 
     /// Continues one pending reply, and sends it if it is complete.
-    pub(crate) fn continue_replies(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn continue_replies(
+        &mut self,
+        router: &mut Router,
+        bridges: &Bridges,
+        turn: &mut Turn<'_>,
+    ) {
         let mut all = self.pending_replies.iter();
         let ready = all.position(|it| it.is_ready(&router.cx));
         let Some(mut pending) = ready.and_then(|at| self.pending_replies.remove(at)) else {
@@ -51,6 +57,7 @@ impl Management {
                 let look = Look {
                     management: self,
                     router,
+                    bridges,
                     cx: &router.cx,
                     now: turn.now,
                     at: &(),

@@ -8,11 +8,14 @@ use hind_model::security::permissions::Permission;
 use super::operation::{Attribute, Call, Lookup, Operation, Outcome, attribute, find};
 use super::query::is_view;
 use super::request::{Ask, Request};
-use super::{acceptor, address, broker, divert, queue, unsupported};
+use super::{
+    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
+    unsupported,
+};
 use crate::address::registry::Address;
+use crate::bridge::BridgeId;
 use crate::failure::Failure;
 use crate::queue::Queue;
-use crate::routing::Router;
 
 /// A manageable resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -24,10 +27,16 @@ pub(super) enum Resource {
     Acceptor(usize),
     /// By its index among the diverts.
     Divert(usize),
+    Bridge(BridgeId),
+    /// By its index among the cluster connections.
+    ClusterConnection(usize),
+    /// By its index among the broadcast groups.
+    BroadcastGroup(usize),
 }
 
 impl Resource {
-    pub(super) fn named(name: &str, router: &Router) -> Option<Self> {
+    pub(super) fn named(name: &str, call: &Call<'_, '_>) -> Option<Self> {
+        let router = &*call.router;
         if name == "broker" {
             return Some(Self::Broker);
         }
@@ -43,6 +52,18 @@ impl Resource {
                 let mut diverts = router.diverts().iter();
                 Self::Divert(diverts.position(|divert| *divert.deployment.name == *name)?)
             }
+            "bridge" => {
+                let mut bridges = call.bridges.configured();
+                Self::Bridge(bridges.find(|(_, it, _)| *it.name == *name)?.0)
+            }
+            "clusterconnection" => {
+                let mut all = router.cx.settings.cluster.connections.iter();
+                Self::ClusterConnection(all.position(|it| it.name == name)?)
+            }
+            "broadcastgroup" => {
+                let mut all = router.cx.settings.cluster.broadcast_groups.iter();
+                Self::BroadcastGroup(all.position(|it| it.name == name)?)
+            }
             _ => return None,
         })
     }
@@ -52,7 +73,7 @@ impl Call<'_, '_> {
     /// Carries out a request.
     pub(super) fn answer(&mut self, request: &Request) -> Outcome {
         let name = &request.resource;
-        let resource = Resource::named(name, self.router);
+        let resource = Resource::named(name, self);
         match &request.ask {
             Ask::Operation(operation, parameters) => {
                 let missing = || format!("AMQ229067: Cannot find resource with name {name}");
@@ -105,6 +126,13 @@ impl Call<'_, '_> {
             Resource::Queue(id) => self.run(queue::OPERATIONS, id, name, parameters),
             Resource::Acceptor(place) => self.run(acceptor::OPERATIONS, place, name, parameters),
             Resource::Divert(_) => None,
+            Resource::Bridge(id) => self.run(bridge::OPERATIONS, id, name, parameters),
+            Resource::ClusterConnection(place) => {
+                self.run(cluster_connection::OPERATIONS, place, name, parameters)
+            }
+            Resource::BroadcastGroup(place) => {
+                self.run(broadcast_group::OPERATIONS, place, name, parameters)
+            }
         };
         let asked = || {
             let read = self.read(resource, Lookup::Getter(name));
@@ -150,6 +178,20 @@ impl Call<'_, '_> {
             Resource::Divert(place) => {
                 let divert = self.router.diverts().iter().nth(place)?;
                 self.value(divert::ATTRIBUTES, divert, asked)
+            }
+            Resource::Bridge(id) => {
+                let bridge = self.bridges.get(id)?;
+                self.value(bridge::ATTRIBUTES, bridge, asked)
+                    .or_else(|| self.value(metrics::BRIDGE, bridge, asked))
+            }
+            Resource::ClusterConnection(place) => {
+                let connection = self.router.cx.settings.cluster.connections.get(place)?;
+                self.value(cluster_connection::ATTRIBUTES, connection, asked)
+                    .or_else(|| self.value(metrics::CLUSTER_CONNECTION, connection, asked))
+            }
+            Resource::BroadcastGroup(place) => {
+                let groups = &self.router.cx.settings.cluster.broadcast_groups;
+                self.value(broadcast_group::ATTRIBUTES, groups.get(place)?, asked)
             }
         }
     }

@@ -3,13 +3,11 @@
 
 use crate::failure::Failure;
 
-const CLUSTER: &str = "bridges, broker connections and scale-down are not supported";
+const CLUSTER: &str = "broker connections and scale-down are not supported";
 const REPLICATION: &str = "to fail over, stop the active broker or call forceFailover";
 const RETENTION: &str = "journal retention is not supported";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
-    ("createBridge", CLUSTER),
-    ("destroyBridge", CLUSTER),
     ("freezeReplication", REPLICATION),
     ("scaleDown", CLUSTER),
     ("startBrokerConnection", CLUSTER),

@@ -93,7 +93,8 @@ impl Router {
         opened: bool,
         turn: &mut Turn<'_>,
     ) {
-        let Some(to) = self.cx.notification_address() else {
+        let to = self.cx.notification_address();
+        let Some(to) = to.filter(|_| !self.cx.is_outgoing(client)) else {
             return;
         };
         let mut properties = PropertiesBuilder::default();
@@ -181,6 +182,15 @@ impl Router {
             "ACCEPTOR_STOPPED"
         };
         self.notify(to, kind, properties, turn);
+    }
+
+    /// Sends a notification about the start or stop of a bridge, cluster connection or broadcast group.
+    pub(crate) fn notify_of_component(&mut self, kind: &str, name: &str, turn: &mut Turn<'_>) {
+        if let Some(to) = self.cx.notification_address() {
+            let mut properties = PropertiesBuilder::default();
+            properties.push("name", Value::Text(name));
+            self.notify(to, kind, properties, turn);
+        }
     }
 
     /// Sends `CONSUMER_SLOW`.

@@ -27,6 +27,9 @@ pub(crate) fn report_connection(
     opened: bool,
     turn: &mut Turn<'_>,
 ) {
+    if router.cx.is_outgoing(id) {
+        return;
+    }
     router.cx.log_connection(id, opened, turn);
     let (Some(to), Some(client)) = (
         notified(router, NotifyConnections),
@@ -76,7 +79,8 @@ pub(crate) fn report_delivery(
     turn: &mut Turn<'_>,
 ) {
     router.cx.spend(REPORTING);
-    let Some(queue) = router.cx.state.queues.get(queue) else {
+    let queue = router.cx.state.queues.get(queue);
+    let Some(queue) = queue.filter(|_| !router.cx.is_outgoing(to.0)) else {
         return;
     };
     router.cx.log_delivered(queue, to, message.id, turn);

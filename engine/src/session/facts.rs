@@ -29,6 +29,9 @@ pub struct ProxyFacts {
 }
 
 impl ConnectionFacts {
+    /// The [`ConnectionFacts::protocol`] of a connection that this broker has made to another one.
+    pub const OUTGOING: &str = "BRIDGE";
+
     /// The client's address as text, such as `127.0.0.1:50000`; empty if unknown.
     pub fn remote(&self) -> String {
         self.remote

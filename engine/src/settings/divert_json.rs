@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A divert as JSON, with the member names of Artemis's `DivertConfiguration`.
 
+use std::sync::Arc;
+
 use hind_model::address::routing_type::RoutingType;
 use hind_model::json::Json;
 use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
@@ -120,25 +122,28 @@ pub(crate) fn set(divert: &mut DivertDeployment, name: &str, value: &Json) -> Op
             divert.exclusive = value.as_flag().or(text)?;
         }
         "filter-string" => divert.filter = value.as_text()?.trim().to_owned(),
-        "routing-type" => {
-            divert.routing = match value.as_text()? {
-                "STRIP" => DivertRouting::Strip,
-                "PASS" => DivertRouting::Pass,
-                word => DivertRouting::Set(RoutingType::from_word(word)?),
-            };
-        }
-        "transformer-configuration" => {
-            // Any other transformer is a Java class, whose effect on messages Hind cannot reproduce.
-            let class = value.get("class-name").and_then(Json::as_text);
-            class.filter(|class| *class == ADD_HEADERS)?;
-            divert.headers = pairs(value.get("properties").unwrap_or(&Json::Null))?;
-        }
+        "routing-type" => divert.routing = routing_of(value.as_text()?)?,
+        "transformer-configuration" => divert.headers = headers_of(value)?,
         _ => return None,
     }
     Some(())
 }
 
-fn pairs(properties: &Json) -> Option<Vec<(std::sync::Arc<str>, std::sync::Arc<str>)>> {
+/// The routing type of a divert or bridge, by its name.
+pub(super) fn routing_of(word: &str) -> Option<DivertRouting> {
+    Some(match word {
+        "STRIP" => DivertRouting::Strip,
+        "PASS" => DivertRouting::Pass,
+        word => DivertRouting::Set(RoutingType::from_word(word)?),
+    })
+}
+
+/// The headers that a transformer adds. `None` for any other transformer: it is a Java class, whose effect on messages Hind
+/// cannot reproduce.
+pub(super) fn headers_of(transformer: &Json) -> Option<Vec<(Arc<str>, Arc<str>)>> {
+    let class = transformer.get("class-name").and_then(Json::as_text);
+    class.filter(|class| *class == ADD_HEADERS)?;
+    let properties = transformer.get("properties").unwrap_or(&Json::Null);
     let Json::Object(properties) = properties else {
         return (*properties == Json::Null).then(Vec::new);
     };

@@ -256,6 +256,7 @@ impl Node {
     pub(crate) fn update_searches(&mut self, effects: &mut Effects) {
         let cluster = &self.settings.engine.cluster;
         let bridges = cluster.bridges.iter().map(|it| &it.peers);
+        let bridges = bridges.chain(self.engine.bridge_peers());
         let scale_down = cluster.scale_down.iter().map(|it| &it.peers);
         let of_pair = match &self.settings.policy {
             HaPolicy::Replication(pair) => {

@@ -13,6 +13,7 @@ use super::table::Table;
 use super::text;
 use super::topology::Topology;
 use super::widget::{Columns, Facts, Html, Link, Notice, Tile, Tiles};
+use crate::bridges::BridgeState;
 use crate::status::{AcceptorState, Replica, Role, Status};
 
 const ATTRIBUTES: &[&str] = &[
@@ -57,8 +58,9 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     page.is_live = true;
     page.add(&Tiles { tiles });
     page.add(&Charts::new(cx, &series, BROKER_SPAN));
-    page.add(&node(cx.visit.status));
-    // A user may be allowed to read the totals and not the list.
+    // A user may be allowed to read the totals, and neither the bridges nor the list.
+    let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
+    page.add(&node(cx.visit.status, &bridges));
     if let Ok(longest) = longest_queues(cx).await {
         page.add(&longest);
     }
@@ -82,7 +84,7 @@ pub fn inactive(cx: &Context<'_>) -> Page {
         );
         page.add(&Notice::new("info", text));
     }
-    page.add(&node(status));
+    page.add(&node(status, &[]));
     page
 }
 
@@ -105,7 +107,7 @@ fn resources(status: &Status) -> Vec<Tile> {
     [memory].into_iter().chain(disk).collect()
 }
 
-fn node(status: &Status) -> Columns {
+fn node(status: &Status, bridges: &[BridgeState]) -> Columns {
     let acceptors = status
         .acceptors
         .iter()
@@ -125,7 +127,7 @@ fn node(status: &Status) -> Columns {
         ("Acceptors", Vec::from_iter(acceptors).join(", ")),
     ];
     Columns {
-        left: Html::of(&Topology::new(status)),
+        left: Html::of(&Topology::new(status, bridges)),
         right: Facts::of("Broker", facts),
     }
 }

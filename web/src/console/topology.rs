@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The diagram of this broker, its peer, their arbiter and the cluster.
+//! The diagram of this broker, its peer, their arbiter, the cluster and the bridges.
 
 use askama::Template;
 
 use super::text;
+use crate::bridges::BridgeState;
 use crate::status::{Pair, Replica, Role, Status};
 
-/// The other nodes of a cluster that are drawn.
+/// The other nodes of a cluster that are drawn, and the bridges.
 const MEMBERS_MAX: usize = 24;
 
 /// The diagram.
@@ -19,6 +20,9 @@ pub struct Topology {
     arbiter: Option<Node>,
     members: Vec<Node>,
     members_omitted: usize,
+    /// The Core bridges, and the cluster bridges to nodes that are not among `members`.
+    bridges: Vec<Node>,
+    bridges_omitted: usize,
 }
 
 /// A box, or the label of a link.
@@ -27,6 +31,8 @@ struct Node {
     title: String,
     state: String,
     detail: String,
+    /// The backlog of its bridge; empty if it has none.
+    bridge: String,
     /// The style: `good`, `info`, `warning`, `bad` or empty.
     tone: &'static str,
 }
@@ -36,12 +42,13 @@ fn node(title: &str, state: &str, detail: &str, tone: &'static str) -> Node {
         title: text::name(title),
         state: text::name(state),
         detail: text::name(detail),
+        bridge: String::new(),
         tone,
     }
 }
 
 impl Topology {
-    pub fn new(status: &Status) -> Self {
+    pub fn new(status: &Status, bridges: &[BridgeState]) -> Self {
         let pair = status.pair.as_ref();
         // A node without either broker has left the cluster.
         let present = status
@@ -51,12 +58,27 @@ impl Topology {
         let members = present.clone().take(MEMBERS_MAX).map(|member| {
             let backup = member.backup.as_ref().map(|it| format!("backup {it}"));
             let backup = backup.as_deref().unwrap_or("no backup");
-            match &member.active {
+            let mut drawn = match &member.active {
                 Some(address) if member.is_reached => node(address, "active", backup, "good"),
                 Some(address) => node(address, "not reached", backup, "warning"),
                 None => node(&member.node_id, "not active", backup, "warning"),
+            };
+            let to_it = bridges
+                .iter()
+                .filter(|it| it.text("nodeID") == &*member.node_id);
+            if let Some(bridge) = to_it.min_by_key(|it| it.is_up()) {
+                drawn.bridge = format!("bridge {}, {}", bridge.text("state"), waiting(bridge));
+                drawn.tone = if bridge.is_up() {
+                    drawn.tone
+                } else {
+                    "warning"
+                };
             }
+            drawn
         });
+        let is_drawn = |node_id: &str| present.clone().any(|it| *it.node_id == *node_id);
+        let mut others = Vec::from_iter(bridges.iter().filter(|it| !is_drawn(it.text("nodeID"))));
+        others.sort_by_key(|it| it.is_up());
         Self {
             own: own(status),
             peer: pair.map(|pair| (link(pair, status.epoch), peer(pair, status.role))),
@@ -70,8 +92,41 @@ impl Topology {
             }),
             members: members.collect(),
             members_omitted: present.count().saturating_sub(MEMBERS_MAX),
+            bridges: others
+                .iter()
+                .take(MEMBERS_MAX)
+                .map(|it| bridge(it))
+                .collect(),
+            bridges_omitted: others.len().saturating_sub(MEMBERS_MAX),
         }
     }
+}
+
+fn bridge(of: &BridgeState) -> Node {
+    let title = match of.cluster_connection {
+        Some(_) => format!("node {}", of.text("nodeID")),
+        None => of.text("name").to_owned(),
+    };
+    let (detail, tone) = match (of.text("connectedTo"), of.text("state")) {
+        (_, "stopped") => (format!("from {}", of.text("queue")), "warning"),
+        ("", _) => (of.text("lastError").to_owned(), "bad"),
+        (to, state) => {
+            let tone = if state == "connected" {
+                "good"
+            } else {
+                "warning"
+            };
+            (format!("{} → {to}", of.text("queue")), tone)
+        }
+    };
+    Node {
+        bridge: waiting(of),
+        ..node(&title, of.text("state"), &detail, tone)
+    }
+}
+
+fn waiting(of: &BridgeState) -> String {
+    format!("{} waiting", text::count(of.count("messagesWaiting")))
 }
 
 fn own(status: &Status) -> Node {

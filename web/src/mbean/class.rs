@@ -103,6 +103,9 @@ impl Class {
             Kind::Queue => "Queue",
             Kind::Acceptor => "Acceptor",
             Kind::Divert => "Divert",
+            Kind::Bridge => "Bridge",
+            Kind::ClusterConnection => "ClusterConnection",
+            Kind::BroadcastGroup => "BroadcastGroup",
         })
     }
 

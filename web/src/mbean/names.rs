@@ -8,12 +8,15 @@ use hind_model::management::{Kind, Resource};
 use super::object_name::{ObjectName, has_wildcard, quote, unquote};
 
 /// Every kind of resource.
-pub(crate) const KINDS: [Kind; 5] = [
+pub(crate) const KINDS: [Kind; 8] = [
     Kind::Broker,
     Kind::Acceptor,
     Kind::Address,
     Kind::Queue,
     Kind::Divert,
+    Kind::Bridge,
+    Kind::ClusterConnection,
+    Kind::BroadcastGroup,
 ];
 
 /// The attributes whose values are part of an MBean's name. Reading them all, in this order, needs no role, because every
@@ -22,7 +25,12 @@ pub(crate) fn naming_attributes(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::Queue => &["Address", "RoutingType"],
         Kind::Divert => &["Address", "UniqueName"],
-        Kind::Broker | Kind::Address | Kind::Acceptor => &[],
+        Kind::Broker
+        | Kind::Address
+        | Kind::Acceptor
+        | Kind::Bridge
+        | Kind::ClusterConnection
+        | Kind::BroadcastGroup => &[],
     }
 }
 
@@ -59,12 +67,14 @@ impl Names {
                 ("address", quote(address)),
             ]
         };
+        let component = |kind: &str| [("component", kind.to_owned()), ("name", quote(name))];
         let mut keys = vec![("broker", self.broker.clone())];
         match kind {
             Kind::Broker => {}
-            Kind::Acceptor => {
-                keys.extend([("component", "acceptors".into()), ("name", quote(name))])
-            }
+            Kind::Acceptor => keys.extend(component("acceptors")),
+            Kind::Bridge => keys.extend(component("bridges")),
+            Kind::ClusterConnection => keys.extend(component("cluster-connections")),
+            Kind::BroadcastGroup => keys.extend(component("broadcast-groups")),
             Kind::Address => keys.extend(under(name)),
             Kind::Queue => keys.extend(under(value(0)).into_iter().chain([
                 ("subcomponent", "queues".into()),
@@ -90,7 +100,9 @@ impl Names {
     pub(crate) fn only_match(pattern: &ObjectName, kind: Kind) -> Option<Resource> {
         let key = match kind {
             Kind::Broker => return Some(Resource::broker()),
-            Kind::Acceptor => "name",
+            Kind::Acceptor | Kind::Bridge | Kind::ClusterConnection | Kind::BroadcastGroup => {
+                "name"
+            }
             Kind::Address => "address",
             Kind::Queue => "queue",
             Kind::Divert => "divert",

@@ -98,3 +98,12 @@ pub(super) const QUEUE: &[Column] = &[
     column("artemis_oldest_message_age_seconds", "OldestMessageAge", "Age of the oldest message that is due"),
     column("artemis_replaced_messages_total", "MessagesReplaced", "Messages displaced from a last-value or ring queue"),
 ];
+
+/// Their attributes are members of a [`BridgeState`](crate::bridges::BridgeState).
+#[rustfmt::skip]
+pub(super) const BRIDGE: &[Column] = &[
+    column("artemis_bridge_up", "state", "1 if the bridge is connected and not paused"),
+    column("artemis_bridge_waiting_messages", "messagesWaiting", "Messages on the queue of the bridge"),
+    column("artemis_bridge_sent_messages_total", "messagesSent", "Messages that the bridge has sent, including repeated ones"),
+    column("artemis_bridge_acknowledged_messages_total", "messagesAcknowledged", "Messages that the other broker has confirmed"),
+];

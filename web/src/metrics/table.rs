@@ -9,6 +9,7 @@ use hind_model::management::{Fault, Kind, Resource, Row};
 
 use super::families::{self, Column};
 use super::text::{Label, Text, push_labels};
+use crate::bridges::BridgeState;
 use crate::broker::Management;
 
 /// The size at which a piece of the text ends.
@@ -18,7 +19,7 @@ const ABSENT: u64 = u64::MAX;
 /// `enable-metrics` of the address settings.
 const ENABLED: &str = "MetricsEnabled";
 
-/// The values of the broker, its addresses and its queues.
+/// The values of the broker, its addresses, queues and bridges.
 #[derive(Debug, Default)]
 pub(super) struct Table(Vec<Section>);
 
@@ -64,8 +65,39 @@ impl Table {
             }
         };
         management.for_each(Kind::Queue, &attributes, visit).await?;
-        Ok(Self(vec![own, addresses, queues]))
+        let bridges = BridgeState::all(management).await?;
+        let bridges = (!bridges.is_empty()).then(|| bridge_section(&bridges, broker));
+        Ok(Self(
+            [own, addresses, queues]
+                .into_iter()
+                .chain(bridges)
+                .collect(),
+        ))
     }
+}
+
+fn bridge_section(bridges: &[BridgeState], broker: &str) -> Section {
+    let mut section = Section::new(families::BRIDGE);
+    for bridge in bridges {
+        let labels = [
+            ("bridge", bridge.text("name")),
+            ("broker", broker),
+            (
+                "cluster_connection",
+                bridge.cluster_connection.as_deref().unwrap_or_default(),
+            ),
+            ("queue", bridge.text("queue")),
+            ("target_node_id", bridge.text("nodeID")),
+        ];
+        let values = families::BRIDGE
+            .iter()
+            .map(|column| match column.attribute {
+                "state" => Json::from(u64::from(bridge.is_up())),
+                member => bridge.count(member).into(),
+            });
+        section.push(&labels, &Vec::from_iter(values));
+    }
+    section
 }
 
 impl Section {

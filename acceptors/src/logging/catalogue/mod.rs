@@ -21,6 +21,7 @@
 //! | `HIND51xx` | connections between brokers |
 //! | `HIND52xx` | arbiters |
 //! | `HIND53xx` | network check |
+//! | `HIND54xx` | bridges |
 //!
 //! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
 
@@ -50,6 +51,7 @@ macro_rules! subject {
 
 pub(crate) mod acceptors;
 pub(crate) mod arbiters;
+pub(crate) mod bridges;
 pub mod configuration;
 pub(crate) mod disks;
 pub(crate) mod integrity;
@@ -83,6 +85,7 @@ pub const SUBJECTS: &[Subject] = &[
     peers::SUBJECT,
     arbiters::SUBJECT,
     network_check::SUBJECT,
+    bridges::SUBJECT,
 ];
 
 /// The entries about one part of the broker.

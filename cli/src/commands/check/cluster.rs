@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check cluster`: compares the topology and the clocks of all brokers.
+//! `check cluster`: compares the topology and the clocks of all brokers, and shows their cluster bridges.
 
+use hind_acceptors::logging::escape;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::node::topology;
@@ -38,6 +40,18 @@ struct Answer {
     /// How far its clock is before the one here, in milliseconds.
     ahead: i64,
     pairs: Vec<Pair>,
+    bridges: Vec<Bridge>,
+}
+
+/// A cluster bridge, as the attribute `BridgeStates` of a cluster connection lists it.
+#[derive(Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Bridge {
+    #[serde(rename = "nodeID")]
+    node_id: String,
+    state: String,
+    last_error: Option<String>,
+    messages_waiting: u64,
 }
 
 struct Report {
@@ -74,10 +88,17 @@ pub fn cluster(arguments: &Arguments) -> Outcome {
     } else {
         report.print();
     }
-    if report.variance() <= report.allowed && report.nodes.iter().all(|it| report.agrees(it)) {
+    let agrees =
+        report.variance() <= report.allowed && report.nodes.iter().all(|it| report.agrees(it));
+    let mut bridges = report.nodes.iter().flat_map(Node::bridges);
+    if agrees && !bridges.any(|it| it.state != "connected" && it.messages_waiting > 0) {
         Ok(())
     } else if arguments.json {
         Err(Failure::silent())
+    } else if agrees {
+        Err(Failure::new(
+            "Cluster check failed: messages wait for a bridge that is not connected; see above",
+        ))
     } else {
         Err(Failure::new(
             "Cluster check failed: a broker is unreachable, or the brokers differ in topology or time; see above",
@@ -97,6 +118,26 @@ fn pairs(session: &mut Session) -> Result<Vec<Pair>, String> {
     Ok(pairs.collect())
 }
 
+/// A broker's cluster bridges. Artemis and Hind 0.1.0 lack the attribute, and show none.
+fn bridges(session: &mut Session) -> Vec<Bridge> {
+    let names: Vec<String> =
+        attribute(session, "broker", "ClusterConnectionNames").unwrap_or_default();
+    let states = names.iter().map(|name| {
+        attribute::<Vec<Bridge>>(
+            session,
+            &format!("clusterconnection.{name}"),
+            "BridgeStates",
+        )
+    });
+    states.flatten().flatten().collect()
+}
+
+impl Node {
+    fn bridges(&self) -> &[Bridge] {
+        self.answer.as_ref().map_or(&[], |it| &it.bridges)
+    }
+}
+
 impl Answer {
     fn of(url: Option<&str>, broker: &Broker) -> Result<Self, String> {
         let url = url.ok_or("this node has no active broker")?;
@@ -112,6 +153,7 @@ impl Answer {
             time,
             ahead: time - here,
             pairs: pairs(&mut session)?,
+            bridges: bridges(&mut session),
         })
     }
 }
@@ -189,6 +231,17 @@ impl Report {
                 }
             }
         }
+        for bridge in node.bridges() {
+            let error = bridge.last_error.as_ref().map(|it| format!(" ({it})"));
+            let line = format!(
+                "   bridge to {}: {}, {} messages waiting{}",
+                bridge.node_id,
+                bridge.state,
+                bridge.messages_waiting,
+                error.unwrap_or_default()
+            );
+            print_line!("{}", escape::line(&line));
+        }
     }
 
     fn print_json(&self) {
@@ -199,6 +252,7 @@ impl Report {
                 "backup": node.pair.backup,
                 "time": node.answer.as_ref().ok().map(|answer| answer.time),
                 "agrees": self.agrees(node),
+                "bridges": node.bridges(),
                 "error": node.answer.as_ref().err(),
             })
         });

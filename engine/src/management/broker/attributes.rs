@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hind_model::id::ConnectionId;
 use hind_model::json::Json;
 use hind_model::time::format_uptime;
 
@@ -64,8 +65,11 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.cx.authorizations.succeeded.into()
     }),
     get("isBackup", |_| false.into()),
-    // Hind has no bridges, mirrors or Java extensions.
-    get("getBridgeNames", |_| Json::List(Vec::new())),
+    get("getBridgeNames", |of| {
+        let names = of.bridges.configured().map(|(_, it, _)| &it.name);
+        Vec::from_iter(names).into()
+    }),
+    // Hind has no mirrors or Java extensions.
     get("getConnectorServices", |_| Json::List(Vec::new())),
     get("getIncomingInterceptorClassNames", |_| {
         Json::List(Vec::new())
@@ -145,9 +149,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.cx.settings.security_enabled.into()
     }),
     get("getSessionCount", |of| {
-        let clients = of.cx.clients.values();
+        let clients = of.cx.accepted(ConnectionId(0));
         clients
-            .map(|client| client.sessions.len())
+            .map(|(_, client)| client.sessions.len())
             .sum::<usize>()
             .into()
     }),

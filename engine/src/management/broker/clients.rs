@@ -45,8 +45,8 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(call.remote(with.text(0).unwrap_or_default()).into())
     }),
     operation("listConnectionIDs", &[], |call, (), _| {
-        let ids = call.router.cx.clients.keys();
-        let ids = ids.map(|id| id.to_string());
+        let ids = call.router.cx.accepted(ConnectionId(0));
+        let ids = ids.map(|(id, _)| id.to_string());
         Ok(ids.collect::<Vec<_>>().into())
     }),
     operation("listSessions", &[Text], |call, (), with| {
@@ -164,7 +164,7 @@ impl Call<'_, '_> {
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
-        let clients = self.router.cx.clients.iter();
+        let clients = self.router.cx.accepted(ConnectionId(0));
         let addresses = clients.map(|(_, client)| client.facts.remote());
         addresses.filter(|it| it.contains(containing)).collect()
     }

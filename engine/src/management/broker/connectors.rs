@@ -48,16 +48,25 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 
 /// All connectors, each as a list of name, factory class and parameters.
 pub(super) fn all(cx: &Context) -> Vec<Json> {
-    let added = cx.state.made.of(KIND).filter_map(|record| {
-        let name = record.name.strip_prefix(PREFIX)?;
-        let url = Json::parse(&record.text).ok()?;
-        Some(parse(name, url.as_text()?)?.to_json())
-    });
-    let added: Vec<Json> = added.collect();
+    let added = Vec::from_iter(added(cx).map(|it| it.to_json()));
     let is_shown = |it: &&Json| added.iter().all(|other| name_of(other) != name_of(it));
     let mut all: Vec<Json> = configured(cx).filter(is_shown).cloned().collect();
     all.extend(added);
     all
+}
+
+/// The connector of this name.
+pub(super) fn named(cx: &Context, name: &str) -> Option<Connector> {
+    let configured = cx.settings.cluster.connectors.iter().cloned();
+    added(cx).chain(configured).find(|it| it.name == name)
+}
+
+fn added(cx: &Context) -> impl Iterator<Item = Connector> {
+    cx.state.made.of(KIND).filter_map(|record| {
+        let name = record.name.strip_prefix(PREFIX)?;
+        let url = Json::parse(&record.text).ok()?;
+        parse(name, url.as_text()?)
+    })
 }
 
 /// [`all`] as the text of an array of objects.

@@ -109,7 +109,7 @@ fn described(
 }
 
 /// A transformer in JSON; `null` for none.
-fn transformer(class: &Json, properties: &Json) -> Json {
+pub(super) fn transformer(class: &Json, properties: &Json) -> Json {
     match class.as_text().unwrap_or_default() {
         "" => Json::Null,
         _ => Json::object([

@@ -3,6 +3,7 @@
 
 mod addresses;
 mod attributes;
+mod bridges;
 mod clients;
 mod connectors;
 mod diverts;
@@ -19,6 +20,7 @@ mod transactions;
 use super::operation::{Arguments, Call, Operation, Outcome, Type};
 
 pub(super) use attributes::ATTRIBUTES;
+pub(crate) use bridges::deployments as bridge_deployments;
 pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.
@@ -32,6 +34,7 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     transactions::OPERATIONS,
     settings::OPERATIONS,
     diverts::OPERATIONS,
+    bridges::OPERATIONS,
     locks::OPERATIONS,
     instance::OPERATIONS,
     message_counters::OPERATIONS,

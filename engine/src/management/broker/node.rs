@@ -60,7 +60,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 impl Management {
     /// The known nodes, each with its running brokers. As in Artemis, the list is empty for a standalone broker. `live` is the
     /// older name of `primary`.
-    fn network_topology(&self) -> Json {
+    pub(in crate::management) fn network_topology(&self) -> Json {
         let topology = &self.topology;
         let backup = topology.backup.as_ref();
         let backup = backup.filter(|_| self.backup != Backup::Absent);

@@ -4,7 +4,7 @@
 use hind_model::id::ConnectionId;
 
 use super::finding::{Report, counted, duration, excerpt, manage, named, update};
-use super::{EXAMINED_MAX, STUCK_AFTER, Subject};
+use super::{EXAMINED_MAX, STUCK_AFTER, Subject, forwarding};
 use crate::consumer_key::ConsumerKey;
 use crate::queue::Entry;
 use crate::queue::consumer::Consumer;
@@ -26,6 +26,10 @@ enum Obstacle<'a> {
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     paused(of, report);
+    if forwarding::check_bridges(of, report) {
+        return;
+    }
+    forwarding::check_remote_consumers(of, report);
     if of.queue.consumers.is_empty() {
         no_consumer(of, report);
     }
@@ -234,7 +238,7 @@ fn last_progress(consumer: &Consumer) -> u64 {
 }
 
 impl<'a> Subject<'a> {
-    fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
+    pub(super) fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
         let consumers = self.queue.consumers.iter().take(EXAMINED_MAX);
         consumers.map(|(key, consumer)| (*key, &**consumer))
     }
@@ -244,11 +248,11 @@ impl<'a> Subject<'a> {
         self.consumers().any(|(_, it)| !self.is_idle(it))
     }
 
-    fn is_idle(&self, consumer: &Consumer) -> bool {
+    pub(super) fn is_idle(&self, consumer: &Consumer) -> bool {
         self.age(last_progress(consumer)) >= STUCK_AFTER
     }
 
-    fn is_stuck(&self, consumer: &Consumer) -> bool {
+    pub(super) fn is_stuck(&self, consumer: &Consumer) -> bool {
         let has_room = consumer.unsettled.len() < self.cx.settings.limits.unsettled;
         let is_waiting = !(consumer.can_receive() && has_room) && consumer.active;
         consumer.stopped || is_waiting && self.is_idle(consumer)

@@ -5,6 +5,7 @@
 
 mod consumers;
 mod finding;
+mod forwarding;
 mod missing;
 mod permissions;
 mod producers;
@@ -17,6 +18,7 @@ use super::operation::Type::Text;
 use super::operation::{Arguments, Call, Operation, Outcome};
 use super::query::Availability;
 use crate::address::registry::Address;
+use crate::bridge::Bridges;
 use crate::context::Context;
 use crate::queue::Queue;
 use crate::routing::Router;
@@ -52,6 +54,7 @@ struct Subject<'a> {
     cx: &'a Context,
     router: &'a Router,
     transactions: &'a Transactions,
+    bridges: &'a Bridges,
     queue: &'a Queue,
     address: &'a Address,
     /// The queue's messages, including paged ones.
@@ -92,6 +95,7 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
             cx,
             router: call.router,
             transactions: call.transactions,
+            bridges: call.bridges,
             queue,
             address,
             messages: cx.state.message_count(queue.id()),

@@ -221,7 +221,7 @@ impl Call<'_, '_> {
     ) -> Result<Resource, Fault> {
         let name = message_name(resource);
         let is_hidden = !availability.shows(resource.kind);
-        let found = Resource::named(&name, self.router).filter(|_| !is_hidden);
+        let found = Resource::named(&name, self).filter(|_| !is_hidden);
         found.ok_or_else(|| {
             let why = if is_hidden {
                 ": the broker is not active"
@@ -242,6 +242,9 @@ fn message_name(resource: &api::Resource) -> String {
         Kind::Queue => "queue",
         Kind::Acceptor => "acceptor",
         Kind::Divert => "divert",
+        Kind::Bridge => "bridge",
+        Kind::ClusterConnection => "clusterconnection",
+        Kind::BroadcastGroup => "broadcastgroup",
     };
     format!("{kind}.{}", resource.name)
 }

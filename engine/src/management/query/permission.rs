@@ -100,8 +100,11 @@ fn component(kind: Kind) -> &'static str {
         Kind::Broker => "broker",
         Kind::Address => "address",
         Kind::Queue => "queue",
-        // Artemis takes this word from the object name, where it is plural.
+        // Artemis takes these words from the object name, where they are plural.
         Kind::Acceptor => "acceptors",
+        Kind::Bridge => "bridges",
+        Kind::ClusterConnection => "cluster-connections",
+        Kind::BroadcastGroup => "broadcast-groups",
         Kind::Divert => "divert",
     }
 }

@@ -13,7 +13,9 @@ use crate::address::registry::Address;
 use crate::management::bulk_operation::Pending;
 use crate::management::operation::{Attribute, Call, Lookup, Operation, attribute};
 use crate::management::resource::Resource;
-use crate::management::{acceptor, address, broker, divert, metrics, queue};
+use crate::management::{
+    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
+};
 use crate::queue::Queue;
 
 /// The resources that are taken from the index of names at a time.
@@ -127,6 +129,14 @@ impl Call<'_, '_> {
                 Source::Other,
             ),
             Kind::Divert => (attribute(divert::ATTRIBUTES, asked)?.getter, Source::Other),
+            Kind::Bridge => attribute(bridge::ATTRIBUTES, asked)
+                .or_else(|| attribute(metrics::BRIDGE, asked))
+                .map(|it| (it.getter, Source::Other))?,
+            Kind::ClusterConnection => attribute(cluster_connection::ATTRIBUTES, asked)
+                .or_else(|| attribute(metrics::CLUSTER_CONNECTION, asked))
+                .map(|it| (it.getter, Source::Other))?,
+            Kind::BroadcastGroup => attribute(broadcast_group::ATTRIBUTES, asked)
+                .map(|it| (it.getter, Source::Other))?,
             Kind::Broker => match attribute(broker::ATTRIBUTES, asked) {
                 Some(found) => (found.getter, Source::Other),
                 None => {
@@ -169,6 +179,28 @@ impl Call<'_, '_> {
                     .enumerate()
                     .map(|(at, it)| (Arc::clone(it), Resource::Divert(at)));
                 named.collect()
+            }
+            Kind::Bridge => {
+                let all = self.bridges.configured();
+                Vec::from_iter(all.map(|(id, it, _)| (Arc::clone(&it.name), Resource::Bridge(id))))
+            }
+            Kind::ClusterConnection => {
+                let names = cx
+                    .settings
+                    .cluster
+                    .connections
+                    .iter()
+                    .map(|it| it.name.as_str().into());
+                Vec::from_iter(names.zip((0..).map(Resource::ClusterConnection)))
+            }
+            Kind::BroadcastGroup => {
+                let names = cx
+                    .settings
+                    .cluster
+                    .broadcast_groups
+                    .iter()
+                    .map(|it| it.name.as_str().into());
+                Vec::from_iter(names.zip((0..).map(Resource::BroadcastGroup)))
             }
         };
         all.retain(|(name, _)| after.is_none_or(|after| **name > *after));

@@ -278,7 +278,7 @@ pub(in crate::management) fn connection_rows(
     cx: &Context,
     of: Connections,
 ) -> impl Iterator<Item = ConnectionRow> {
-    let clients = cx.clients.from(*of.start());
+    let clients = cx.accepted(*of.start());
     clients
         .take_while(move |(id, _)| id <= of.end())
         .map(|(id, client)| {

@@ -322,8 +322,13 @@ fn list_entry(router: &Router, position: ListPosition) -> Option<(Announcement, 
     match position {
         ListPosition::Local(id) => {
             let announced = announcement_of(router, id)?;
-            let consumers = router.cx.state.queues.get(id)?.consumers.values();
-            Some((announced, consumers.map(|it| selector_of(it)).collect()))
+            let consumers = router.cx.state.queues.get(id)?.consumers.iter();
+            // As in Artemis, a bridge is not announced.
+            let consumers = consumers.filter(|(key, _)| !router.cx.is_outgoing(key.0));
+            Some((
+                announced,
+                consumers.map(|(_, it)| selector_of(it)).collect(),
+            ))
         }
         ListPosition::Remote(id) => {
             let bindings = &router.cluster.bindings;

@@ -209,11 +209,10 @@ fn with_message_rbac_every_method_needs_view_or_edit() {
 #[test]
 fn an_unsupported_operation_is_refused_with_its_reason() {
     let mut broker = Broker::managed(Settings::default());
-    let refused = broker.of_broker("destroyBridge", r#"["b"]"#);
+    let refused = broker.of_broker("stopBrokerConnection", r#"["b"]"#);
     assert!(
-        refused.starts_with(
-            "![\"AMQ229069: no operation destroyBridge/1: bridges, broker connections and scale-down"
-        ),
+        refused
+            .starts_with("![\"AMQ229069: no operation stopBrokerConnection/1: broker connections"),
         "{refused}"
     );
 }

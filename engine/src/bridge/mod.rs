@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Core bridges and cluster bridges: when and where to connect (manual, chapters Core Bridges and Clusters).
+//!
+//! Messages do not pass through here. The protocol machine of each connection consumes from the bridge's queue like a client.
+
+mod cluster;
+mod deploy;
+mod endpoint;
+mod link;
+mod log;
+mod target;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::outgoing::{OutgoingId, Report, Request};
+use hind_model::time::Instant;
+use hind_model::topology::Member;
+
+use crate::context::Context;
+use crate::context::outgoing::Forwarded;
+use crate::routing::Router;
+use crate::turn::Turn;
+use crate::work::BINDING;
+use endpoint::Discovered;
+
+pub(crate) use endpoint::{group_name, static_connectors};
+pub(crate) use link::{Bridge, Control};
+pub(crate) use target::Target;
+
+/// The most messages of one queue that may be sent and not durably acknowledged, over all of its bridges. The target's cache
+/// of duplicate ids must hold as many.
+const IN_FLIGHT_MAX: u32 = 4_096;
+
+/// Identifies a bridge for as long as it exists.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct BridgeId(u64);
+
+/// All bridges of an active broker. A Core bridge with a `concurrency` of *n* is *n* bridges.
+///
+/// *Invariants*: a bridge has at most one connection; it makes the next only after the messages of the last have returned to
+/// the queue, so that they keep their order; `next_due` is not later than any bridge's deadline.
+#[derive(Debug, Default)]
+pub(crate) struct Bridges {
+    all: BTreeMap<BridgeId, Bridge>,
+    /// The bridge of each attempt that has not ended.
+    attempts: BTreeMap<u64, BridgeId>,
+    /// The last number of a bridge or an attempt.
+    count: u64,
+    next_due: Option<Instant>,
+    /// Requests that the node has not taken yet.
+    requests: Vec<Request>,
+    discovered: Discovered,
+    /// A bridge with a discovery group has come or gone, and the node has not been told.
+    has_group_change: bool,
+    /// The other nodes of the cluster.
+    members: Arc<[Member]>,
+    /// Whether the cluster bridges are still to be compared with `members`.
+    is_stale: bool,
+    /// The indexes of the cluster connections that an operator has stopped.
+    stopped_connections: BTreeSet<usize>,
+    /// Whether the broker serves, and is not stopping.
+    is_running: bool,
+}
+
+impl Bridges {
+    /// The broker has become active.
+    pub(crate) fn start(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        self.is_running = true;
+        self.is_stale = !self.members.is_empty();
+        for connection in &Arc::clone(&router.cx.settings).cluster.connections {
+            router.notify_of_component("CLUSTER_CONNECTION_STARTED", &connection.name, turn);
+        }
+    }
+
+    /// The broker stops serving. Open connections close on [`Event::Stopping`], like those of clients.
+    pub(crate) fn shut_down(&mut self) {
+        (self.is_running, self.is_stale, self.next_due) = (false, false, None);
+        for bridge in self.all.values_mut().filter(|it| it.connection().is_none()) {
+            bridge.hang_up(&mut self.requests);
+        }
+    }
+
+    /// When [`Bridges::expire`] is due.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.next_due
+    }
+
+    /// Whether the node must call [`Bridges::take_requests`].
+    pub(crate) fn has_requests(&self) -> bool {
+        !self.requests.is_empty() || self.has_group_change
+    }
+
+    /// Takes the requests for the host.
+    pub(crate) fn take_requests(&mut self) -> impl Iterator<Item = Request> {
+        self.requests.drain(..)
+    }
+
+    /// Whether the discovery groups in use have changed since the last call.
+    pub(crate) fn take_group_change(&mut self) -> bool {
+        std::mem::take(&mut self.has_group_change)
+    }
+
+    /// The bridges that have not been removed, the oldest first.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (BridgeId, &Bridge)> {
+        let all = self.all.iter().map(|(id, bridge)| (*id, bridge));
+        all.filter(|(_, bridge)| bridge.control != Control::Removed)
+    }
+
+    /// A bridge by its id.
+    pub(crate) fn get(&self, id: BridgeId) -> Option<&Bridge> {
+        self.all.get(&id)
+    }
+
+    /// Connects the bridges whose pause is over, and ends the connections that have not finished in time.
+    pub(crate) fn expire(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        if self.next_due.is_none_or(|at| at > now) {
+            return;
+        }
+        let is_due = |bridge: &Bridge| bridge.due.is_some_and(|at| at <= now);
+        let due = self.all.iter().filter(|(_, bridge)| is_due(bridge));
+        for id in Vec::from_iter(due.map(|(id, _)| *id)) {
+            router.cx.spend(BINDING + self.all.len() as u64 / 16);
+            self.on_due(id, router, turn);
+            if router.cx.is_exhausted() {
+                break;
+            }
+        }
+        self.reschedule();
+    }
+
+    /// Handles a report from the machine of a connection.
+    pub(crate) fn report(
+        &mut self,
+        router: &mut Router,
+        (number, from): (u64, ConnectionId),
+        report: Report,
+        turn: &mut Turn<'_>,
+    ) {
+        let id = self.attempts.get(&number).filter(|_| self.is_running);
+        let Some(bridge) = id.and_then(|id| self.all.get_mut(id)) else {
+            if matches!(report, Report::Opened) {
+                turn.events.push((from, Event::Stopping));
+            }
+            return;
+        };
+        match report {
+            Report::Opened => bridge.opened(&mut router.cx, from, turn),
+            Report::Established { node_id, is_hind } => {
+                bridge.established(router, node_id, is_hind, turn);
+                self.reschedule();
+            }
+            Report::Topology(member) => bridge.topology(member),
+            Report::Notification(properties) => {
+                if let Some((index, node)) = bridge.served_member() {
+                    router.remote_notification(index, &node, &properties, turn);
+                }
+            }
+            Report::Leaving { scale_down_to } => bridge.leaving(scale_down_to),
+            Report::LoginRefused(why) => bridge.refused(why),
+            Report::StepDone => {}
+        }
+    }
+
+    /// An outgoing connection is gone, and its unsettled messages are back on their queue.
+    pub(crate) fn connection_closed(&mut self, connection: ConnectionId, forwarded: Forwarded) {
+        let mut all = self.all.values_mut();
+        if let Some(bridge) = all.find(|it| it.last_connection == Some(connection)) {
+            bridge.closed(forwarded);
+        }
+    }
+
+    /// An attempt has ended, for this reason.
+    pub(crate) fn ended(
+        &mut self,
+        router: &mut Router,
+        number: u64,
+        reason: String,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(id) = self.attempts.remove(&number).filter(|_| self.is_running) else {
+            return;
+        };
+        if let Some(bridge) = self.all.get_mut(&id) {
+            bridge.ended(router, reason, turn);
+            if matches!(bridge.target, Target::Member(_)) {
+                self.review_member(id, router, turn);
+            }
+        }
+        self.reschedule();
+    }
+
+    /// A discovery group has found or lost a broker.
+    pub(crate) fn discovered(&mut self, group: &Arc<str>, address: Arc<str>, is_there: bool) {
+        if self.discovered.update(group, address, is_there) && is_there {
+            for bridge in self.all.values_mut() {
+                if bridge.target.discovery_group() == Some(&**group) {
+                    bridge.retry_at_once();
+                }
+            }
+            self.reschedule();
+        }
+    }
+
+    /// Carries out an operator's request to start, stop, pause or resume a bridge.
+    pub(crate) fn control(
+        &mut self,
+        router: &mut Router,
+        id: BridgeId,
+        control: Control,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(bridge) = self.all.get_mut(&id) {
+            bridge.set_control(router, control, &mut self.requests, turn);
+        }
+        self.reschedule();
+    }
+
+    fn add(&mut self, bridge: Bridge) -> BridgeId {
+        self.count += 1;
+        self.all.insert(BridgeId(self.count), bridge);
+        BridgeId(self.count)
+    }
+
+    fn on_due(&mut self, id: BridgeId, router: &mut Router, turn: &mut Turn<'_>) {
+        let Some(queue) = self.all.get(&id).map(|it| Arc::clone(&it.queue)) else {
+            return;
+        };
+        let is_blocked = self.has_predecessor(id, &queue, &router.cx);
+        let share = self.share_of(&queue);
+        let Some(bridge) = self.all.get_mut(&id) else {
+            return;
+        };
+        bridge.due = None;
+        if bridge.has_attempt() {
+            return bridge.attempt_due(&router.cx, &mut self.requests, turn);
+        }
+        if is_blocked {
+            return bridge.postpone(turn.now.monotonic);
+        }
+        self.count += 1;
+        let attempt = OutgoingId::Engine(self.count);
+        match bridge.dial(router, attempt, share, &self.discovered, turn) {
+            Some(dial) => {
+                self.attempts.insert(self.count, id);
+                self.requests.push(Request::Dial(Box::new(dial)));
+            }
+            None => self.review_member(id, router, turn),
+        }
+    }
+
+    /// Whether an earlier connection on the queue may still hold messages: the bridge's own, or one that is finishing.
+    fn has_predecessor(&self, id: BridgeId, queue: &str, cx: &Context) -> bool {
+        let mut on_queue = self.all.iter().filter(|(_, it)| *it.queue == *queue);
+        on_queue.any(|(other, it)| {
+            let is_open = it.last_connection.is_some_and(|it| cx.is_outgoing(it));
+            is_open && (*other == id || !it.has_attempt() || it.is_ending())
+        })
+    }
+
+    /// How many messages each bridge of a queue may have in flight.
+    fn share_of(&self, queue: &str) -> u32 {
+        let bridges = self.iter().filter(|(_, it)| *it.queue == *queue).count();
+        (IN_FLIGHT_MAX / u32::try_from(bridges.max(1)).unwrap_or(u32::MAX)).max(1)
+    }
+
+    /// Forgets the removed bridges whose connection has ended, and finds the next deadline.
+    fn reschedule(&mut self) {
+        self.all.retain(|_, it| {
+            it.control != Control::Removed || it.has_attempt() || it.last_connection.is_some()
+        });
+        let due = self.all.values().filter_map(|bridge| bridge.due);
+        self.next_due = due.min().filter(|_| self.is_running);
+    }
+}

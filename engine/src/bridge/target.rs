@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Where a bridge forwards to: the addresses to try, and what a connection to one of them is asked to do.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::ha::NodeId;
+use hind_model::ha::cluster::ClusterConnection;
+use hind_model::outgoing::{ClusterLink, Forward, Retry, Timeouts};
+use hind_model::security::user::Credentials;
+use hind_model::settings::{BridgeDeployment, DivertRouting};
+use hind_model::topology::Member;
+
+use super::endpoint::{Discovered, Endpoint, connector_at, group_name, static_connectors};
+use crate::context::Context;
+
+/// What kind of bridge it is.
+#[derive(Debug)]
+pub(crate) enum Target {
+    /// A Core bridge.
+    Configured(Configured),
+    /// A cluster bridge.
+    Member(MemberTarget),
+}
+
+/// The target of a Core bridge: any of its connectors at first, and then the same node for as long as the settings allow.
+#[derive(Debug)]
+pub(crate) struct Configured {
+    pub deployment: Arc<BridgeDeployment>,
+    /// The node that the bridge was last connected to.
+    pub(super) node: Option<KnownNode>,
+}
+
+/// A node to which a Core bridge has forwarded.
+#[derive(Clone, Debug)]
+pub(super) struct KnownNode {
+    pub id: Option<Arc<str>>,
+    pub endpoint: Endpoint,
+    /// The addresses of its two brokers, if it has ever announced a backup.
+    pub pair: Vec<Arc<str>>,
+}
+
+/// The target of a cluster bridge.
+#[derive(Debug)]
+pub(crate) struct MemberTarget {
+    /// The index of the cluster connection.
+    pub index: usize,
+    pub connection: Arc<ClusterConnection>,
+    /// The node, as it was last announced.
+    pub member: Member,
+    /// Set once the node has announced its stop: the node that takes its messages, if any.
+    pub(super) leaves: Option<Option<Arc<str>>>,
+}
+
+impl Target {
+    /// The name of a Core bridge's discovery group.
+    pub fn discovery_group(&self) -> Option<&str> {
+        match self {
+            Self::Configured(it) => group_name(&it.deployment.peers),
+            Self::Member(_) => None,
+        }
+    }
+
+    pub(super) fn retry(&self) -> Retry {
+        match self {
+            Self::Configured(it) => it.deployment.retry,
+            Self::Member(MemberTarget { connection, .. }) => Retry {
+                interval: connection.retry_interval,
+                multiplier: connection.retry_interval_multiplier,
+                max_interval: connection.max_retry_interval,
+                initial_attempts: connection.initial_connect_attempts,
+                reconnect_attempts: connection.reconnect_attempts,
+            },
+        }
+    }
+
+    pub(super) fn timeouts(&self) -> Timeouts {
+        match self {
+            Self::Configured(it) => it.deployment.timeouts,
+            Self::Member(MemberTarget { connection, .. }) => Timeouts {
+                check_period: connection.check_period,
+                connection_ttl: Some(connection.connection_ttl),
+                call_timeout: connection.call_timeout,
+            },
+        }
+    }
+
+    /// How long a connection may take to finish.
+    pub(super) fn finish_timeout(&self) -> Duration {
+        match self {
+            Self::Configured(it) => it.deployment.pending_ack_timeout,
+            Self::Member(it) => it.connection.call_timeout,
+        }
+    }
+
+    pub(super) fn credentials(&self, cx: &Context) -> Credentials {
+        let user = cx.settings.cluster.user.as_ref();
+        match self {
+            Self::Configured(it) => it.deployment.credentials.clone(),
+            Self::Member(_) => Credentials {
+                user: user.map(|it| it.name.clone()),
+                password: user.map(|it| it.password.clone()),
+            },
+        }
+    }
+
+    /// The addresses that one attempt, as Artemis counts them, tries in turn after `failures` failed ones.
+    pub(super) fn round(
+        &self,
+        cx: &Context,
+        discovered: &Discovered,
+        failures: u32,
+    ) -> VecDeque<Endpoint> {
+        let all = match self {
+            Self::Configured(it) => it.round(cx, discovered, failures),
+            Self::Member(it) => it.round(),
+        };
+        let mut round = VecDeque::<Endpoint>::new();
+        for endpoint in all {
+            if round.iter().all(|it| it.address != endpoint.address) {
+                round.push_back(endpoint);
+            }
+        }
+        round
+    }
+
+    /// The task of a connection.
+    pub(super) fn forward(&self, cx: &Context, name: &Arc<str>, in_flight_max: u32) -> Forward {
+        let node_id = NodeId::named(&cx.node_id).unwrap_or(NodeId::NONE);
+        let name = Arc::clone(name);
+        match self {
+            Self::Configured(Configured { deployment, .. }) => Forward {
+                name,
+                node_id,
+                client_id: deployment.client_id.clone(),
+                queue: Arc::clone(&deployment.queue),
+                filter: deployment.filter.clone(),
+                forwarding_address: deployment.forwarding_address.clone(),
+                routing: deployment.routing,
+                headers: deployment.headers.clone().unwrap_or_default(),
+                duplicate_detection: deployment.duplicate_detection,
+                in_flight_max,
+                confirmation_window: deployment.confirmation_window,
+                producer_window: deployment.producer_window,
+                min_large_message_size: deployment.min_large_message_size,
+                cluster: None,
+            },
+            Self::Member(target) => Forward {
+                queue: Arc::clone(&name),
+                name,
+                node_id,
+                client_id: target.connection.client_id.as_deref().map(Into::into),
+                filter: String::new(),
+                forwarding_address: None,
+                routing: DivertRouting::Pass,
+                headers: Vec::new(),
+                duplicate_detection: target.connection.use_duplicate_detection,
+                in_flight_max,
+                confirmation_window: target.connection.confirmation_window_size,
+                producer_window: target.connection.producer_window_size,
+                min_large_message_size: target.connection.min_large_message_size,
+                cluster: Some(target.link(cx)),
+            },
+        }
+    }
+}
+
+impl Configured {
+    fn round(&self, cx: &Context, discovered: &Discovered, failures: u32) -> Vec<Endpoint> {
+        let (deployment, known) = (&self.deployment, &cx.settings.cluster.connectors);
+        let connectors = static_connectors(&deployment.peers);
+        let found = group_name(&deployment.peers).map(|group| discovered.of(group));
+        let found = found.into_iter().flatten();
+        let found = found.map(|address| Endpoint::announced(address, known, &[]));
+        let listed = Vec::from_iter(connectors.iter().map(Endpoint::of).chain(found));
+        let Some(node) = &self.node else {
+            return listed;
+        };
+        let pair = node.pair.iter();
+        let pair = pair.filter(|it| deployment.ha || connector_at(connectors, it).is_some());
+        let pair = pair.map(|it| Endpoint::announced(it, connectors, &node.endpoint.parameters));
+        let mut round = Vec::from_iter([node.endpoint.clone()].into_iter().chain(pair));
+        // Only the same node can recognise the messages that it has received and not confirmed.
+        let same_node = deployment.reconnect_attempts_same_node;
+        if same_node.is_some_and(|attempts| failures >= attempts) {
+            round.extend(listed);
+        }
+        round
+    }
+}
+
+impl KnownNode {
+    /// Takes the node's addresses from a topology update about it. Those of a lone broker are ignored: Artemis announces
+    /// one of its acceptors then, which may be `localhost`.
+    pub fn learn(&mut self, member: &Member) {
+        let is_about_it = match &self.id {
+            Some(id) => *id == member.node_id,
+            None => member.active.as_ref() == Some(&self.endpoint.address),
+        };
+        if is_about_it && member.backup.is_some() {
+            let addresses = member.active.iter().chain(&member.backup).chain(&self.pair);
+            let mut pair = Vec::from_iter(addresses.cloned());
+            pair.dedup();
+            pair.truncate(2);
+            self.pair = pair;
+        }
+    }
+}
+
+impl MemberTarget {
+    /// The backup's address is tried too: this node may not have heard of a failover.
+    fn round(&self) -> Vec<Endpoint> {
+        let connectors = static_connectors(&self.connection.peers);
+        let model = connectors.first().unwrap_or(&self.connection.connector);
+        let addresses = self.member.active.iter().chain(&self.member.backup);
+        Vec::from_iter(addresses.map(|it| Endpoint::announced(it, connectors, &model.parameters)))
+    }
+
+    fn link(&self, cx: &Context) -> ClusterLink {
+        let management = &cx.settings.management;
+        ClusterLink {
+            target: Arc::clone(&self.member.node_id),
+            address: self.connection.address.as_str().into(),
+            max_hops: self.connection.max_hops,
+            management_address: Arc::clone(&management.address),
+            notification_address: Arc::clone(&management.notification_address),
+            internal_prefix: Arc::clone(&cx.settings.cluster.internal_prefix),
+        }
+    }
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The inputs about connections that this broker makes to others.
+
+use std::sync::Arc;
+
+use hind_model::ha::cluster::Peers;
+use hind_model::id::ConnectionId;
+use hind_model::outgoing::{OutgoingId, Report};
+
+use super::Engine;
+use crate::context::outgoing::Forwarded;
+use crate::management::bridge_deployments;
+use crate::management::facts::NodeRequest;
+use crate::turn::Turn;
+
+impl Engine {
+    /// Reports that the attempt [`OutgoingId::Engine`] with this number has ended, or could not be made.
+    pub fn outgoing_ended(&mut self, number: u64, reason: String, turn: &mut Turn<'_>) {
+        self.bridges.ended(&mut self.router, number, reason, turn);
+    }
+
+    /// Reports that a discovery group has found a broker, or has lost it. A passive engine takes it too.
+    pub fn discovered(&mut self, group: Arc<str>, address: Arc<str>, is_there: bool) {
+        self.bridges.discovered(&group, address, is_there);
+    }
+
+    /// How each deployed Core bridge finds its target.
+    pub fn bridge_peers(&self) -> impl Iterator<Item = &Peers> {
+        self.bridges.configured().map(|(_, _, it)| &it.peers)
+    }
+
+    /// Handles a report from the machine of an outgoing connection.
+    pub(super) fn outgoing_report(
+        &mut self,
+        from: ConnectionId,
+        id: OutgoingId,
+        report: Box<Report>,
+        turn: &mut Turn<'_>,
+    ) {
+        self.mark_outgoing(from);
+        match id {
+            OutgoingId::Node(number) => self
+                .management
+                .request_of_node(NodeRequest::Report(number, report)),
+            OutgoingId::Engine(number) => {
+                self.bridges
+                    .report(&mut self.router, (number, from), *report, turn);
+            }
+        }
+    }
+
+    /// From now on the connection does not count as a client.
+    pub(super) fn mark_outgoing(&mut self, id: ConnectionId) {
+        let cx = &mut self.router.cx;
+        if cx.clients.contains_key(id) && !cx.is_outgoing(id) {
+            cx.outgoing.insert(id, Forwarded::default());
+            self.management.uncount_connection();
+        }
+    }
+
+    /// Deploys the configured bridges, and those that operators have created.
+    pub(super) fn deploy_bridges(&mut self, turn: &mut Turn<'_>) {
+        let wanted = bridge_deployments(&self.router.cx, turn);
+        self.bridges.deploy_all(&mut self.router, wanted, turn);
+    }
+}

@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's operations that create and destroy Core bridges. A created bridge survives a restart. A destroyed bridge of
+//! `broker.xml` returns with the next reload or restart.
+
+use hind_model::json::Json;
+use hind_model::settings::BridgeDeployment;
+
+use super::diverts::transformer;
+use super::{connectors, operation};
+use crate::bridge::group_name;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::management::operation::Type::{self, Flag, Map, Number, Text};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::notice::Notice;
+use crate::notice::bridge::BridgeEvent;
+use crate::settings::bridge_json::{self, References};
+use crate::storage::record::SettingKind;
+use crate::turn::Turn;
+
+/// A bridge is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
+const KIND: SettingKind = SettingKind::Security;
+/// What precedes a bridge's name in its record.
+const PREFIX: &str = "\0bridge\0";
+
+/// Management creates no bridge beyond this many connections of Core bridges.
+const BRIDGES_MAX: usize = 1_000;
+/// The maximum size of a bridge's JSON.
+const BYTES_MAX: usize = 64 << 10;
+
+/// The parameters of the longest `createBridge`. The others lack the transformer's properties, or those and the producer window.
+const PARAMETERS: [&str; 19] = [
+    "name",
+    "queue-name",
+    "forwarding-address",
+    "filter-string",
+    "transformer-class-name",
+    "transformer-properties",
+    "retry-interval",
+    "retry-interval-multiplier",
+    "initial-connect-attempts",
+    "reconnect-attempts",
+    "use-duplicate-detection",
+    "confirmation-window-size",
+    "producer-window-size",
+    "client-failure-check-period",
+    "peers",
+    "use-discovery-group",
+    "ha",
+    "user",
+    "password",
+];
+
+const fn longest(properties: Type) -> [Type; 19] {
+    [
+        Text, Text, Text, Text, Text, properties, Number, Number, Number, Number, Flag, Number,
+        Number, Number, Text, Flag, Flag, Text, Text,
+    ]
+}
+
+pub(super) const OPERATIONS: &[Operation<()>] = &[
+    operation("createBridge", &[Text], |call, (), with| {
+        let json = Json::parse(&with.name(0)?).map_err(invalid)?;
+        call.create_bridge(&json)
+    }),
+    operation(
+        "createBridge",
+        &[
+            Text, Text, Text, Text, Text, Number, Number, Number, Number, Flag, Number, Number,
+            Text, Flag, Flag, Text, Text,
+        ],
+        create_from_parameters,
+    ),
+    operation(
+        "createBridge",
+        &[
+            Text, Text, Text, Text, Text, Number, Number, Number, Number, Flag, Number, Number,
+            Number, Text, Flag, Flag, Text, Text,
+        ],
+        create_from_parameters,
+    ),
+    operation("createBridge", &longest(Text), create_from_parameters),
+    operation("createBridge", &longest(Map), create_from_parameters),
+    operation("destroyBridge", &[Text], |call, (), with| {
+        let name = with.name(0)?;
+        call.bridges.undeploy(call.router, &name, call.turn);
+        let stored = format!("{PREFIX}{name}");
+        remove_setting(call.router, call.from, (KIND, &stored), call.turn);
+        Ok(Json::Null)
+    }),
+];
+
+/// The configured bridges, and those that operators have created under other names. One that names a connector which has
+/// since been removed is logged and left out.
+pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
+    let mut all = cx.settings.cluster.bridges.clone();
+    for record in cx.state.made.of(KIND) {
+        let name = record.name.strip_prefix(PREFIX);
+        let Some(name) = name.filter(|name| all.iter().all(|it| *it.name != **name)) else {
+            continue;
+        };
+        let json = Json::parse(&record.text).and_then(|text| Json::parse(&text.to_word()));
+        match json.and_then(|json| parse(cx, &json)) {
+            Ok(deployment) => all.push(deployment),
+            Err(why) => turn
+                .notices
+                .push(Notice::Bridge(name.into(), BridgeEvent::Invalid(why))),
+        }
+    }
+    all
+}
+
+fn parse(cx: &Context, json: &Json) -> Result<BridgeDeployment, String> {
+    let cluster = &cx.settings.cluster;
+    let references = References {
+        connector: &|name| connectors::named(cx, name),
+        discovery_group: &|name| {
+            let mut groups = cluster.discovery_groups.iter();
+            groups.find(|it| group_name(it) == Some(name)).cloned()
+        },
+        cluster_user: cluster.user.as_ref(),
+    };
+    bridge_json::parse(json, &references)
+}
+
+fn invalid(why: String) -> Failure {
+    Failure::new(format!("Invalid bridge configuration: {why}"))
+}
+
+fn create_from_parameters(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
+    let lacking = &["transformer-properties", "producer-window-size"];
+    let lacking = &lacking[..PARAMETERS.len() - with.0.len()];
+    let names = PARAMETERS.into_iter().filter(|it| !lacking.contains(it));
+    let mut members = Vec::from_iter(names.zip(with.0.iter().cloned()));
+    let given = Json::object(members.clone());
+    let get = |name| given.get(name).unwrap_or(&Json::Null);
+    let properties = match get("transformer-properties") {
+        Json::Text(text) if text.is_empty() => Json::Null,
+        Json::Text(text) => Json::parse(text).map_err(invalid)?,
+        properties => properties.clone(),
+    };
+    let transformer = transformer(get("transformer-class-name"), &properties);
+    members.push(("transformer-configuration", transformer));
+    let peers = get("peers").as_text().unwrap_or_default();
+    members.push(match get("use-discovery-group").as_flag() {
+        Some(true) => ("discovery-group-name", peers.into()),
+        _ => {
+            let names = peers.split(',').map(str::trim).filter(|it| !it.is_empty());
+            ("static-connectors", Vec::from_iter(names).into())
+        }
+    });
+    call.create_bridge(&Json::object(members))
+}
+
+impl Call<'_, '_> {
+    /// Creating an identical bridge again changes nothing.
+    fn create_bridge(&mut self, json: &Json) -> Outcome {
+        let text = Json::from(json.to_string()).to_string();
+        if text.len() > BYTES_MAX {
+            return Err(invalid(format!("it is longer than {BYTES_MAX} bytes")));
+        }
+        let new = parse(&self.router.cx, json).map_err(invalid)?;
+        let name = &new.name;
+        let is_taken = |other: &str| match other.strip_prefix(&**name) {
+            Some("") => true,
+            Some(rest) => (0..new.concurrency).any(|it| rest == format!("-{it}")),
+            None => false,
+        };
+        let rival = (self.bridges.configured())
+            .find(|(_, bridge, it)| it.name == *name || is_taken(&bridge.name));
+        let why = match rival {
+            Some((_, _, known)) if *known == new => return Ok(Json::Null),
+            Some(_) => format!("AMQ222124: There is already a bridge with name {name} deployed"),
+            None if self.router.cx.state.queues.named(&new.queue).is_none() => format!(
+                "AMQ222125: No queue found with name {} bridge {name} will not be deployed",
+                new.queue
+            ),
+            None if self.bridges.configured().count() >= BRIDGES_MAX => {
+                format!("Cannot create the bridge {name}: there are {BRIDGES_MAX} already")
+            }
+            None => {
+                let stored = format!("{PREFIX}{name}");
+                store_setting(self.router, self.from, (KIND, &stored), text, self.turn)?;
+                self.bridges.deploy(self.router, new, self.turn);
+                return Ok(Json::Null);
+            }
+        };
+        Err(Failure::new(why))
+    }
+}
