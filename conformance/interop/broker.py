@@ -218,7 +218,7 @@ class Broker:
 
     def accepts(self, name="stomp"):
         try:
-            socket.create_connection(("127.0.0.1", self.port(name)), timeout=1).close()
+            socket.create_connection((self.host, self.port(name)), timeout=1).close()
         except OSError:
             return False
         return True

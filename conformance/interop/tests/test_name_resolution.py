@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Peers and arbiters behind a slow or dead name server. Each broker has a mount namespace with its own /etc/resolv.conf."""
+"""Peers and arbiters behind a slow or dead name server, and discovery by host name.
+
+Each broker has a mount namespace with its own /etc/resolv.conf.
+"""
 
 import ctypes
 import os
@@ -27,11 +30,11 @@ CLONE_NEWNS, MS_BIND, MS_REC, MS_PRIVATE = 0x20000, 0x1000, 0x4000, 0x40000
 
 
 class Query(socketserver.BaseRequestHandler):
-    """Answers every A query with the server's addresses, later than any time limit of a connection."""
+    """Answers every A query with the server's addresses, after its delay."""
 
     def handle(self):
         query, channel = self.request
-        time.sleep(0.8)
+        time.sleep(self.server.delay)
         if not self.server.is_dead:
             question = query[12:query.index(0, 12) + 5]
             addresses = self.server.addresses if question[-4:-2] == b"\0\1" else []
@@ -42,6 +45,7 @@ class Query(socketserver.BaseRequestHandler):
 
 class NameServer(socketserver.ThreadingUDPServer):
     is_dead = False
+    delay = 0.8  # longer than any time limit of a connection
     addresses = ("127.0.0.1",)
 
     def __init__(self, home):
@@ -119,3 +123,49 @@ def test_etcd_is_reached_behind_a_slow_name_server(names, start_broker, tmp_path
     with run_etcd(tmp_path) as etcd:
         broker = start_broker(Locked, configure=locked(manager("etcd", endpoints=f"etcd.test:{etcd.port}")), in_child=names.use)
         wait_until(lambda: broker.accepts("stomp"), SECONDS, "the lock")
+
+
+@pytest.fixture
+def start_discovered(start_broker, names):
+    """A function that starts a broker on a loopback address of its own. All use one port, and find each other by one host name."""
+    names.delay = 0
+    offset = free_offset()
+
+    def start(host, *flags, kind=Broker, second_host=None, announced=None, change=lambda xml: xml):
+        def configure(xml):
+            xml = re.sub('<connector name="node0">.*?</connector>', "", xml.replace("127.0.0.1", host))
+            xml = re.sub("<static-connectors>.*?</static-connectors>", '<discovery-group-ref discovery-group-name="all"/>', xml, flags=re.DOTALL)
+            group = '<discovery-group name="all"><dns-name>brokers.test</dns-name><dns-refresh-period>200</dns-refresh-period></discovery-group>'
+            xml = xml.replace("<cluster-connections>", f"<discovery-groups>{group}</discovery-groups><cluster-connections>")
+            if second_host:
+                xml = xml.replace("</acceptors>", f'<acceptor name="second">tcp://{second_host}:{61616 + offset}</acceptor></acceptors>')
+            if announced:
+                xml = xml.replace(f'<connector name="artemis">tcp://{host}', f'<connector name="artemis">tcp://{announced}')
+            return change(xml)
+
+        flags = [*flags, "--no-web", *MEMBER, "--static-cluster", "tcp://127.0.0.1:1"]
+        return start_broker(type("OnHost", (kind,), {"host": host}), create_flags=flags, offset=offset, configure=configure, in_child=names.use)
+
+    return start
+
+
+def assert_knows(hind, broker, count):
+    words = [hind, "check", "node", "--peers", str(count), "--url", f"tcp://{broker.host}:{broker.port('core')}"]
+    wait_until(lambda: subprocess.run(words, capture_output=True, timeout=SECONDS, check=False).returncode == 0, SECONDS, f"{count} brokers", pause=0.1)
+
+
+def test_a_pair_and_a_later_node_find_each_other_by_one_host_name(hind, names, start_discovered):
+    # The primary is listed under two addresses, and every broker finds its own.
+    names.addresses = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
+    primary = start_discovered("127.0.0.11", "--replicated", second_host="127.0.0.13")
+    backup = start_discovered("127.0.0.12", "--replicated", "--backup", kind=Standby)
+    single = start_discovered("127.0.0.1", "--clustered", announced="localhost")
+    names.addresses += ("127.0.0.1",)
+    assert_knows(hind, primary, 3)
+    assert_knows(hind, single, 3)
+    wait_until(lambda: "AMQ221031" in backup.log_text(), SECONDS, "the backup's announcement")
+    assert backup.log_text().count("Replication started") <= 2, "the second address replaces the link at most once"
+    assert "this broker's id" not in backup.log_text()
+    assert f"to 127.0.0.1:{single.port('core')} is established" not in single.log_text()
+    primary.kill9()
+    wait_until(lambda: f"to 127.0.0.12:{backup.port('core')} is established" in single.log_text(), SECONDS, "the link to the backup")

@@ -22,6 +22,8 @@ use crate::effect::{Effects, HostCommand};
 const LINKS_MAX: usize = 1_000;
 /// The pause before an address is tried again that led to this node, or to a member that has another link.
 const ALIAS_PAUSE: Duration = Duration::from_secs(600);
+/// The pause before an address is tried again that led to a passive broker, and that no member announces.
+const PASSIVE_PAUSE: Duration = Duration::from_secs(5);
 /// An outage is logged when it has lasted this long, so that a failover or a restart causes no warning.
 const OUTAGE_GRACE: Duration = Duration::from_secs(10);
 /// The interval between two warnings about a member that stays unreachable.
@@ -206,6 +208,27 @@ impl Links {
         if let Some((_, link)) = find(&mut self.links, number) {
             link.hang_up(now.after(self.plans[link.plan].next_pause(None)), effects);
             self.is_stale = true;
+        }
+    }
+
+    /// The other broker has sent an attempt away before the login, as a passive broker does. That is no outage: its node
+    /// is reached at the addresses that it has named.
+    pub fn redirected(
+        &mut self,
+        number: u64,
+        members: &[Member],
+        now: Instant,
+        effects: &mut Effects,
+    ) {
+        if let Some((address, link)) = find(&mut self.links, number) {
+            let mut announced = members
+                .iter()
+                .flat_map(|it| it.active.iter().chain(&it.backup));
+            if announced.all(|it| it != address) {
+                link.hang_up(now.after(PASSIVE_PAUSE), effects);
+                link.outage = None;
+                self.is_stale = true;
+            }
         }
     }
 

@@ -188,6 +188,10 @@ impl Node {
                 }
                 _ => self.on_member(member, now, effects),
             },
+            Report::Leaving { .. } if remote.is_none() => {
+                let Membership { members, links, .. } = &mut self.membership;
+                links.redirected(number, &members.present(), now, effects);
+            }
             Report::Leaving { scale_down_to } => {
                 // A node with a backup stays, unless it has given its messages away.
                 let is_final = |it: &Member| it.backup.is_none() || scale_down_to.is_some();

@@ -32,6 +32,7 @@ mod last_value;
 mod limits;
 mod load;
 mod management;
+mod membership;
 mod merge;
 mod merge_resources;
 mod non_destructive;
