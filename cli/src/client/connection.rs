@@ -77,7 +77,10 @@ impl Connection {
     /// As [`Connection::open`], after as many rounds as the URL allows.
     pub fn again(&self, mode: Mode) -> Result<Self, Error> {
         let mut places = vec![self.endpoint.clone()];
-        let known = self.topology.endpoints().filter(|_| self.url.ha);
+        let known = self
+            .topology
+            .pair_of(&self.endpoint)
+            .filter(|_| self.url.ha);
         for place in known.chain(&self.url.endpoints) {
             if !places.contains(place) {
                 places.push(place.clone());

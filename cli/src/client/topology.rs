@@ -14,6 +14,12 @@ struct Member {
     backup: Option<Endpoint>,
 }
 
+impl Member {
+    fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+        self.primary.iter().chain(&self.backup)
+    }
+}
+
 /// The members in the order in which they were first heard of.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Topology(Vec<Member>);
@@ -45,13 +51,16 @@ impl Topology {
         }
     }
 
-    /// The endpoints of all known primaries and backups.
-    pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
-        let places = self
+    /// The primary and the backup of the node that is served at `current`, which has this client's messages. If no member
+    /// announces that address, it is the first: Hind sends its own node first.
+    pub fn pair_of(&self, current: &Endpoint) -> impl Iterator<Item = &Endpoint> {
+        let own = self
             .0
             .iter()
-            .flat_map(|member| [&member.primary, &member.backup]);
-        places.flatten()
+            .find(|it| it.endpoints().any(|it| it == current));
+        own.or(self.0.first())
+            .into_iter()
+            .flat_map(Member::endpoints)
     }
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Converts between the model's cluster nodes and the packets that describe them: topology, announcements and votes.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::time::Now;
@@ -120,20 +121,22 @@ fn in_form(node: &Node, last: bool, reach: Reach<'_>, version: Version, form: u8
 }
 
 /// The updates that take a subscriber from `before` to `now`: new and changed nodes, then those that have left.
-pub(crate) fn changes(before: &[Node], now: &[Node]) -> Vec<Node> {
-    let is_known = |node: &Node| {
-        let mut before = before.iter();
-        before.any(|it| (&it.node_id, it.event) == (&node.node_id, node.event))
+pub(crate) fn changes(before: &[&Node], now: &[&Node]) -> Vec<Node> {
+    let mut known: BTreeMap<_, _> = before.iter().map(|it| (&it.node_id, *it)).collect();
+    let is_new = |node: &&Node| {
+        known
+            .remove(&node.node_id)
+            .is_none_or(|it| it.event != node.event)
     };
-    let update = now.iter().filter(|node| !is_known(node)).cloned();
-    let is_gone = |known: &&Node| !now.iter().any(|node| node.node_id == known.node_id);
-    let gone = before.iter().filter(is_gone).map(|known| Node {
+    let mut updates: Vec<_> = now.iter().copied().filter(is_new).cloned().collect();
+    let gone = known.into_values().map(|known| Node {
         event: known.event.saturating_add(1),
         active: None,
         backup: None,
         ..known.clone()
     });
-    update.chain(gone).collect()
+    updates.extend(gone);
+    updates
 }
 
 pub(crate) fn connector(

@@ -37,10 +37,6 @@ impl Connection {
                 self.ttl.ping(now, ping);
                 send_packet(packet, channel::CONTROL, self.version, out);
                 self.each_session(out, Session::confirm_all);
-                if self.subscription.is_observer_at(now.monotonic) {
-                    self.subscription = Subscription::Observer;
-                    self.send_changes(&[], self.other_nodes(), out);
-                }
             }
             Packet::AddMetadata(metadata) if greeting::is_greeting(metadata) => {
                 let answer = greeting::packet(&self.node_id);
@@ -53,7 +49,7 @@ impl Connection {
                 }
                 self.subscription = match subscribe.cluster_connection {
                     true => Subscription::Member,
-                    false => Subscription::Unclassified(now.monotonic),
+                    false => Subscription::Client,
                 };
                 self.send_topology(now, out);
                 if self.is_passive() {
@@ -67,7 +63,6 @@ impl Connection {
     /// Handles a packet on channel 1: session creation, reattachment or the failover check.
     pub(crate) fn handle_session_channel(&mut self, now: Now, packet: Packet, out: &mut Outbound) {
         self.closing.record_call(now.monotonic);
-        self.classify_as_client(out);
         if self.is_passive() || self.closing.has_begun() {
             // A reconnecting client calls here before it subscribes to the topology.
             return match packet {

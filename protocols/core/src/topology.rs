@@ -2,10 +2,9 @@
 //! A connection's topology subscription: which nodes it is sent, initially and when they change.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use hind_model::protocol::Outbound;
-use hind_model::time::{Instant, Now};
+use hind_model::time::Now;
 use hind_model::topology::{Member, Topology};
 
 use crate::cluster;
@@ -18,43 +17,33 @@ use crate::context::send_packet;
 pub(crate) enum Subscription {
     /// Nothing: the peer has not subscribed.
     None,
-    /// Its own node. The peer subscribed at this time and has not asked for a session yet.
-    Unclassified(Instant),
-    /// Its own node: the peer is a client.
+    /// The nodes whose active broker is known. The peer is a client, which balances its connections over them, or an
+    /// Artemis broker of a pair that counts its voters.
     Client,
-    /// All nodes, although the peer has not identified itself as a member. An Artemis broker of a pair uses such a connection
-    /// to count its voters and to find its primary.
-    Observer,
     /// All nodes: the peer is a cluster member.
     Member,
 }
 
 impl Subscription {
-    /// Clients ask for a session at once. A peer that pings after this long without having asked is an observer.
-    const CLIENT_SESSION_TIMEOUT: Duration = Duration::from_secs(10);
-
-    /// Whether the peer is sent all nodes.
-    pub(crate) fn covers_all_nodes(self) -> bool {
-        matches!(self, Self::Observer | Self::Member)
-    }
-
-    /// Whether a ping at `now` shows that the peer is an observer.
-    pub(crate) fn is_observer_at(self, now: Instant) -> bool {
-        matches!(self, Self::Unclassified(since) if now.since(since) >= Self::CLIENT_SESSION_TIMEOUT)
+    /// The nodes among `members` that the peer is sent.
+    fn shown(self, members: &[Member]) -> Vec<&Member> {
+        let is_shown = |member: &&Member| match self {
+            Self::None => false,
+            Self::Client => member.active.is_some(),
+            Self::Member => true,
+        };
+        members.iter().filter(is_shown).collect()
     }
 }
 
 impl Connection {
-    /// Sends the initial topology. The client waits for the packet that is marked as the last.
+    /// Sends the initial topology, with this node first. The client waits for the packet that is marked as the last.
     pub(crate) fn send_topology(&self, now: Now, out: &mut Outbound) {
         let Some(topology) = &self.topology else {
             let standalone = cluster::standalone(&self.node_id, now, self.version);
             return send_control(&standalone, self.version, out);
         };
-        let others = match self.subscription.covers_all_nodes() {
-            true => self.other_nodes(),
-            false => &[],
-        };
+        let others = self.subscription.shown(&topology.members);
         let own = cluster::member(
             &cluster::own_node(topology),
             others.is_empty(),
@@ -62,7 +51,7 @@ impl Connection {
             self.version,
         );
         send_control(&own, self.version, out);
-        for (number, other) in (1..).zip(others) {
+        for (number, other) in (1..).zip(&others) {
             let other = cluster::member(
                 other,
                 number == others.len(),
@@ -90,33 +79,12 @@ impl Connection {
             );
             send_control(&update, self.version, out);
         }
-        if self.subscription.covers_all_nodes() {
-            self.send_changes(self.other_nodes(), &topology.members, out);
-        }
-        self.topology = Some(topology);
-    }
-
-    /// The other nodes of the cluster.
-    pub(crate) fn other_nodes(&self) -> &[Member] {
-        self.topology.as_ref().map_or(&[], |it| &it.members)
-    }
-
-    /// Sends the changes of the other nodes from `before` to `after`.
-    pub(crate) fn send_changes(&self, before: &[Member], after: &[Member], out: &mut Outbound) {
-        for update in cluster::changes(before, after) {
+        let before = self.subscription.shown(known.map_or(&[], |it| &it.members));
+        for update in cluster::changes(&before, &self.subscription.shown(&topology.members)) {
             let update = cluster::member(&update, false, &self.options.reach, self.version);
             send_control(&update, self.version, out);
         }
-    }
-
-    /// A peer that uses channel 1 is a client. It must not fail over to other nodes, so any that it was sent are withdrawn.
-    pub(crate) fn classify_as_client(&mut self, out: &mut Outbound) {
-        match self.subscription {
-            Subscription::Observer => self.send_changes(self.other_nodes(), &[], out),
-            Subscription::Unclassified(_) => {}
-            _ => return,
-        }
-        self.subscription = Subscription::Client;
+        self.topology = Some(topology);
     }
 
     /// Whether this broker is passive.

@@ -232,6 +232,7 @@ impl Connection {
     /// Handles a `ConnectionInfo`.
     fn connect(&mut self, info: ConnectionInfo, out: &mut Outbound) {
         out.login = Some(handshake::login(&info));
+        self.failover.set_client(&info);
         self.state = State::AwaitingLogin(Box::new(info));
     }
 
@@ -254,7 +255,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Tells a connected client of a change in the addresses of the pair.
+    /// Tells a connected client of a change in the addresses of the brokers.
     fn announce_brokers(&mut self, now: Now, out: &mut Outbound) {
         if matches!(self.state, State::Connected(_))
             && let Some(control) = self.failover.update(&self.options)

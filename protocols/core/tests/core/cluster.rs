@@ -2,14 +2,12 @@
 //! The topology, announcements and votes that cluster members and clients exchange with a broker.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use hind_core::Options;
 use hind_core::cluster::node_from_announce;
 use hind_core::codec::packet::cluster::{
     ClusterConnect, ClusterConnectReply, ConnectedTo, NodeAnnounce, QuorumVote,
 };
-use hind_core::codec::packet::connection::Ping;
 use hind_core::codec::packet::replication::{BackupRegistration, BackupRegistrationFailed};
 use hind_core::codec::packet::topology::SubscribeTopology;
 use hind_core::codec::{Form, Packet, SimpleString, Since, TransportConfiguration, channel};
@@ -71,18 +69,21 @@ fn updates(driver: &mut Driver) -> Vec<(String, bool, bool)> {
     let topology = |(_, packet)| match packet {
         Packet::ClusterTopology(it) => {
             let last = it.member.as_ref().is_some_and(|member| member.last);
-            Some((it.node_id, it.member.is_some(), last))
+            (it.node_id, it.member.is_some(), last)
         }
-        Packet::Ping(_) => None,
         other => panic!("expected the topology: {other:?}"),
     };
-    driver.output().into_iter().filter_map(topology).collect()
+    driver.output().into_iter().map(topology).collect()
 }
 
 #[test]
-fn a_member_is_sent_all_nodes_and_a_client_only_its_own() {
-    let others = [node("x", 1, Some("x:1")), node("y", 1, Some("y:1"))];
-    for (is_member, expected) in [(true, &["own", "x", "y"][..]), (false, &["own"])] {
+fn a_subscriber_is_sent_its_own_node_first_and_a_client_no_node_without_an_active_broker() {
+    let passive = Member {
+        backup: Some("y:1".into()),
+        ..node("y", 1, None)
+    };
+    let others = [node("x", 1, Some("x:1")), passive];
+    for (is_member, expected) in [(true, &["own", "x", "y"][..]), (false, &["own", "x"])] {
         let mut driver = member();
         driver.notify(topology(&others));
         subscribes(&mut driver, is_member);
@@ -96,50 +97,24 @@ fn a_member_is_sent_all_nodes_and_a_client_only_its_own() {
 }
 
 #[test]
-fn a_member_is_sent_only_the_nodes_that_changed() {
-    let mut driver = member();
-    let x = node("x", 1, Some("x:1"));
-    driver.notify(topology(std::slice::from_ref(&x)));
-    subscribes(&mut driver, true);
-    driver.output();
-    driver.notify(topology(&[x, node("y", 1, Some("y:1"))]));
-    assert_eq!(updates(&mut driver), [("y".to_owned(), true, false)]);
-    driver.notify(topology(&[node("y", 2, Some("z:1"))]));
-    let expected = [
-        ("y".to_owned(), true, false),
-        ("x".to_owned(), false, false),
-    ];
-    assert_eq!(updates(&mut driver), expected);
-}
-
-/// An Artemis broker of a pair counts its voters over such a connection, without identifying itself as a member.
-#[test]
-fn a_subscriber_without_a_session_is_sent_all_nodes_until_it_creates_one() {
-    let mut driver = member();
-    driver.notify(topology(&[node("x", 1, Some("x:1"))]));
-    subscribes(&mut driver, false);
-    let pings = |driver: &mut Driver| {
-        let ping = Ping {
-            connection_ttl: 60_000,
-        };
-        driver.sends_packet(channel::CONTROL, Packet::Ping(ping));
-        updates(driver)
-    };
-    assert_eq!(updates(&mut driver), [("own".to_owned(), true, true)]);
-    assert_eq!(pings(&mut driver), [], "clients ping at once, too");
-    driver.passes(Duration::from_secs(30));
-    assert_eq!(pings(&mut driver), [("x".to_owned(), true, false)]);
-    driver.passes(Duration::from_secs(30));
-    assert_eq!(pings(&mut driver), [], "it knows");
-    let create = Box::new(create_session(Mode::Auto));
-    driver.sends_packet(channel::SESSION, Packet::CreateSession(create));
-    assert_eq!(updates(&mut driver), [("x".to_owned(), false, false)]);
-    driver.notify(topology(&[node("x", 9, Some("x:1"))]));
-    assert_eq!(
-        updates(&mut driver),
-        [],
-        "messages do not move between nodes"
-    );
+fn members_and_clients_are_sent_only_the_nodes_that_changed() {
+    for is_member in [true, false] {
+        let mut driver = member();
+        let x = node("x", 1, Some("x:1"));
+        driver.notify(topology(std::slice::from_ref(&x)));
+        subscribes(&mut driver, is_member);
+        let create = Box::new(create_session(Mode::Auto));
+        driver.sends_packet(channel::SESSION, Packet::CreateSession(create));
+        driver.output();
+        driver.notify(topology(&[x, node("y", 1, Some("y:1"))]));
+        assert_eq!(updates(&mut driver), [("y".to_owned(), true, false)]);
+        driver.notify(topology(&[node("y", 2, Some("z:1"))]));
+        let expected = [
+            ("y".to_owned(), true, false),
+            ("x".to_owned(), false, false),
+        ];
+        assert_eq!(updates(&mut driver), expected);
+    }
 }
 
 #[test]
