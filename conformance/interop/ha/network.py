@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 HOSTS = ["a", "b", "clients", "witness"]
+CLUSTER_HOSTS = [f"{pair}-{half}" for pair in ["north", "east", "south"] for half in "ab"]
 PREFIX = "hind-ha-"
 NOBODY = "02:00:00:00:00:ff"  # no interface has this address: what is sent there is never seen again
 NAMESPACES = Path("/run/netns")
@@ -21,8 +22,9 @@ class Network:
     arrive nowhere, connections stay open, nobody is told. (This needs neither packet filters nor `netem`.)
     """
 
-    def __init__(self):
+    def __init__(self, hosts=HOSTS):
         self.name = f"{PREFIX}{os.getpid()}"
+        self.hosts = hosts
 
     def __enter__(self):
         remove_leftovers()
@@ -34,7 +36,7 @@ class Network:
         return self
 
     def __exit__(self, *_):
-        for host in [*HOSTS, "switch"]:
+        for host in [*self.hosts, "switch"]:
             remove(self.namespace(host))
 
     def build(self):
@@ -42,7 +44,7 @@ class Network:
         ip("netns", "add", switch)
         ip("-n", switch, "link", "add", "bridge", "type", "bridge", "mcast_snooping", "0")
         ip("-n", switch, "link", "set", "bridge", "up")
-        for host in HOSTS:
+        for host in self.hosts:
             inside = self.namespace(host)
             ip("netns", "add", inside)
             ip("-n", switch, "link", "add", "name", host, "type", "veth", "peer", "name", "eth0", "address", hardware(host), "netns", inside)
@@ -51,8 +53,8 @@ class Network:
             ip("-n", inside, "address", "add", f"{address(host)}/24", "dev", "eth0")
             ip("-n", inside, "link", "set", "eth0", "up")
             ip("-n", inside, "route", "add", "224.0.0.0/4", "dev", "eth0")
-        for host in HOSTS:
-            for other in HOSTS:
+        for host in self.hosts:
+            for other in self.hosts:
                 if other != host:
                     self.heal(host, other)
         # Not every client gives up a host that does not answer; the system does it for them after 3 s, not after two minutes.
@@ -80,11 +82,11 @@ class Network:
 
 
 def address(host):
-    return f"10.77.0.{HOSTS.index(host) + 1}"
+    return f"10.77.0.{(HOSTS + CLUSTER_HOSTS).index(host) + 1}"
 
 
 def hardware(host):
-    return f"02:00:00:00:00:{HOSTS.index(host) + 1:02x}"
+    return f"02:00:00:00:00:{(HOSTS + CLUSTER_HOSTS).index(host) + 1:02x}"
 
 
 def ip(*words):
