@@ -3,6 +3,7 @@
 //! records, so they reach the same state.
 
 mod arriving;
+pub(crate) mod bridge_id_cache;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
@@ -41,6 +42,7 @@ use crate::storage::record::{
 };
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
+use bridge_id_cache::is_bridge_cache;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
@@ -280,7 +282,9 @@ impl State {
         self.work.spend(BINDING);
         self.uncharge_address(id);
         let address = self.addresses.get(id);
-        if let Some(name) = address.map(|address| Arc::clone(&address.record.name)) {
+        if let Some(name) = address.map(|address| Arc::clone(&address.record.name))
+            && !is_bridge_cache(&name)
+        {
             self.forget_duplicate_ids(&name, live);
         }
         self.addresses.remove(id);
@@ -373,6 +377,9 @@ impl State {
     }
 
     fn id_cache_limit(&self, address: &str) -> usize {
+        if is_bridge_cache(address) {
+            return bridge_id_cache::limit(address, self.settings.id_cache_size as usize);
+        }
         let of_address = self
             .addresses
             .named(address)
@@ -455,7 +462,9 @@ impl State {
         self.remove_orphan_branches(live);
         let addresses = &self.addresses;
         self.duplicates.retain(
-            |address, sequence| addresses.id(address).is_some_and(|id| id.0 < sequence),
+            |address, sequence| {
+                is_bridge_cache(address) || addresses.id(address).is_some_and(|id| id.0 < sequence)
+            },
             |sequence| live.dead(Key::DuplicateId(sequence)),
         );
     }

@@ -107,6 +107,43 @@ impl Context {
         result
     }
 
+    /// Whether the session is that of another broker of the cluster.
+    pub(crate) fn is_member(&self, from: ConnectionId, session: SessionId) -> bool {
+        let session = self
+            .clients
+            .get(from)
+            .and_then(|it| it.sessions.get(&session));
+        session.is_some_and(|session| session.identity.is_member)
+    }
+
+    /// Whether the session may do what is reserved for the cluster user. Without security, any session may.
+    pub(crate) fn acts_as_member(&self, from: ConnectionId, session: SessionId) -> bool {
+        !self.settings.security_enabled || self.is_member(from, session)
+    }
+
+    /// Checks that the session [acts as a member](Self::acts_as_member). The refusal names `permission` on `name`.
+    pub(crate) fn authorize_member(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        permission: Permission,
+        name: &Arc<str>,
+    ) -> Result<(), Refusal> {
+        if self.acts_as_member(from, session) {
+            return Ok(());
+        }
+        let user = self.user_of(from, session);
+        self.note_denied(user.clone(), permission, name);
+        self.authorizations.failed += 1;
+        let (address, queue) = split_fqqn(name);
+        Err(Refusal::NotAuthorized {
+            user,
+            permission,
+            address: address.into(),
+            queue: queue.map(Into::into),
+        })
+    }
+
     /// Checks a permission on a queue: by the security settings of its FQQN, or else of its address.
     pub(crate) fn authorize_queue(
         &mut self,

@@ -41,6 +41,9 @@ use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
 const ID_BLOCK: u64 = 1 << 20;
+/// [Separated ids](Context::separate_ids) start at this many for each millisecond since 1970. It exceeds what a broker
+/// allocates in that time, and keeps the ids below 2⁵³, which JavaScript can represent.
+const IDS_PER_MS: u64 = 1 << 11;
 
 /// The state that all subsystems share, and the only way to change its durable part: [`Context::commit`].
 #[derive(Debug)]
@@ -89,6 +92,8 @@ pub(crate) struct Context {
     next_id: u64,
     /// How many ids before the end of a block the next one is reserved; see [`Context::reserve_ids_ahead`].
     id_margin: u64,
+    /// Whether [`Context::separate_ids`] has been called.
+    has_separate_ids: bool,
 }
 
 /// The sums of the addresses' counts of dropped messages, including those of deleted addresses.
@@ -128,12 +133,31 @@ impl Context {
             alarms: BTreeSet::new(),
             next_id: 1,
             id_margin: 0,
+            has_separate_ids: false,
         }
     }
 
     /// After replay: new ids start above all that the journal may have used.
     pub(crate) fn resume_ids(&mut self) {
         self.next_id = self.state.next_free_id();
+    }
+
+    /// Continues with ids that no other run under this node id has used, because other brokers are about to see them.
+    ///
+    /// The journal alone does not guarantee that: in a split brain, or after a restore from a backup, two runs continue from
+    /// one counter. The target of a bridge would then drop a new message as a duplicate, and a member would name the wrong
+    /// queue. So the ids start from the time of the first call.
+    pub(crate) fn separate_ids(&mut self, wall: u64) {
+        if !std::mem::replace(&mut self.has_separate_ids, true) {
+            self.next_id = self.next_id.max(wall.saturating_mul(IDS_PER_MS));
+        }
+    }
+
+    /// After a split brain: skips the ids that the other broker has used, if they are [separated](Self::separate_ids).
+    pub(crate) fn skip_ids_of_peer(&mut self, wall: u64) {
+        if std::mem::take(&mut self.has_separate_ids) {
+            self.separate_ids(wall);
+        }
     }
 
     /// The settings that apply to an address, which need not exist.

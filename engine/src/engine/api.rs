@@ -151,6 +151,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let is_branch = matches!(item, Item::Record(Record::Prepared(_)));
+        self.router.cx.skip_ids_of_peer(turn.now.wall);
         merge_item(&mut self.router, target, item, body, turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;

@@ -14,8 +14,8 @@ use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::management::{Close, Executed};
-use crate::routing::Router;
 use crate::routing::fan_out::wide_reach;
+use crate::routing::{Router, forwarded};
 use crate::turn::{Turn, Unit};
 
 impl Engine {
@@ -135,14 +135,12 @@ impl Engine {
                 None => return Ok(()),
             }
         }
-        match send.transaction {
-            Some(_) => {
-                self.transactions
-                    .send_in_transaction(&mut self.router, from, session, send, turn)
-            }
-            None => self
-                .router
-                .send_with(from, session, send, Unit::new(), turn),
+        let (router, transactions) = (&mut self.router, &mut self.transactions);
+        match (send.transaction, forwarded::has_headers(&send.message)) {
+            (None, false) => router.send_with(from, session, send, Unit::new(), turn),
+            (None, true) => forwarded::receive(router, from, session, send, turn),
+            (Some(_), false) => transactions.send_in_transaction(router, from, session, send, turn),
+            (Some(_), true) => transactions.send_forwarded(router, from, session, send, turn),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::DiskFullPolicy;
 use hind_model::command::{Send, UploadCommand};
 use hind_model::event::{Event, Refusal};
@@ -73,7 +74,16 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
-        let address = router.target(from, session, probe, turn)?.address;
+        let address = match router.cx.is_member(from, session) {
+            // Its message may name queues, and then needs neither an address nor an auto-created queue.
+            true => router
+                .cx
+                .state
+                .addresses
+                .id(split_fqqn(&probe.message.address).0)
+                .unwrap_or_default(),
+            false => router.target(from, session, probe, turn)?.address,
+        };
         let flow = &router.flow;
         if let Some(refusal) = flow.refuses_at_once(&router.cx, &router.pages, address) {
             return Err(refusal);

@@ -18,6 +18,7 @@ use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
+use crate::state::bridge_id_cache::is_bridge_cache;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{
@@ -418,7 +419,9 @@ fn merge_retained(
 
 fn merge_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
     let is_known = cx.state.duplicates.contains(&record.address, &record.id);
-    if !is_known && cx.state.addresses.named(&record.address).is_some() {
+    let has_cache =
+        is_bridge_cache(&record.address) || cx.state.addresses.named(&record.address).is_some();
+    if !is_known && has_cache {
         let sequence = cx.new_id(turn);
         let record = DuplicateIdRecord { sequence, ..record };
         cx.commit(None, &[Record::DuplicateId(record)], true, turn);

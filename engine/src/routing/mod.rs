@@ -4,6 +4,7 @@
 mod advisory;
 pub(crate) mod auto_delete;
 pub(crate) mod bindings;
+mod bridge_id;
 mod choose;
 pub(crate) mod cluster;
 mod create_queue;
@@ -11,6 +12,7 @@ mod delete_address;
 mod deploy;
 mod divert;
 pub(crate) mod fan_out;
+pub(crate) mod forwarded;
 mod named;
 pub(crate) mod notification;
 mod on_behalf;
@@ -199,7 +201,7 @@ impl Router {
 
     /// Whether the message's duplicate id is in the cache of its address.
     pub(crate) fn is_duplicate(&self, message: &Message) -> bool {
-        duplicate_id(message)
+        checked_duplicate_id(message)
             .is_some_and(|id| self.cx.state.duplicates.contains(address_of(message), &id))
     }
 
@@ -266,13 +268,13 @@ impl Router {
         if let Some(address) = self.cx.state.addresses.get(target.address) {
             limit_expiration(own, &address.settings, turn.now.wall);
         }
+        let duplicate = self.duplicate_record(own);
         let named = take_named(own).filter(|_| target.queue.is_none());
         let scheduled = message.properties.get(properties::SCHEDULED_DELIVERY);
         let scheduled = scheduled
             .and_then(|at| at.as_integer())
             .and_then(|at| u64::try_from(at).ok())
             .unwrap_or(0);
-        let duplicate = self.duplicate_record(&message);
         let mut diverted = Diverted::default();
         let is_placed = named.is_some() || purpose == Purpose::Placement && target.queue.is_some();
         if !self.diverts.is_empty() && !is_placed {
@@ -349,7 +351,7 @@ impl Router {
 
     /// The journal record of the message's duplicate id, if it has one and `persist-id-cache` is set.
     fn duplicate_record(&self, message: &Message) -> Option<DuplicateIdRecord> {
-        let id = duplicate_id(message).filter(|_| self.cx.settings.persist_id_cache)?;
+        let id = checked_duplicate_id(message).filter(|_| self.cx.settings.persist_id_cache)?;
         Some(DuplicateIdRecord {
             address: address_of(message).into(),
             id,
@@ -450,6 +452,12 @@ pub(crate) fn duplicate_id(message: &Message) -> Option<Bytes> {
         Value::Null => None,
         other => Some(Bytes::copy_from_slice(other.to_text().as_bytes())),
     }
+}
+
+/// The producer's duplicate id, unless a bridge has added its own. As in Artemis, only that one counts then.
+fn checked_duplicate_id(message: &Message) -> Option<Bytes> {
+    let of_bridge = || message.properties.get(properties::BRIDGE_DUPLICATE_ID);
+    duplicate_id(message).filter(|_| !matches!(of_bridge(), Some(Value::Bytes(_))))
 }
 
 /// Applies the expiry settings of an address. `expiry-delay` overrides `min-expiry-delay` and `max-expiry-delay` (manual,

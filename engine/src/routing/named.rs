@@ -1,19 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages that name their queues in the [`ROUTE_TO`] property. `artemis data imp` uses it to restore a message only to
-//! the queues that it was exported from.
+//! Messages that name their queues in the [`ROUTE_TO`] property. A cluster member uses it for the queues that it has selected,
+//! and `artemis data imp` to restore a message only to the queues that it was exported from.
+//!
+//! The ids are trusted here: [`forwarded`](super::forwarded) has removed those that the sender may not name.
 
+use hind_model::address::name::split_fqqn;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
-use hind_model::message::properties::{ROUTE_TO, Value};
+use hind_model::message::properties::{ROUTE_TO, Value, is_forwarding_header};
 use smallvec::SmallVec;
 
 use super::{Chosen, Router};
+use crate::context::Context;
 
 /// The queue ids in a [`ROUTE_TO`] property.
-pub(super) type Named = SmallVec<[QueueId; 4]>;
+pub(crate) type Named = SmallVec<[QueueId; 4]>;
 
 impl Router {
-    /// Selects the named queues that belong to the address. As in Artemis, their filters do not apply.
+    /// Selects the named queues that the address reaches. As in Artemis, their filters do not apply.
     pub(super) fn choose_named(
         &self,
         message: &Message,
@@ -22,25 +26,39 @@ impl Router {
     ) -> Chosen {
         let mut chosen = Chosen::default();
         let queues = named.iter().filter_map(|id| self.cx.state.queues.get(*id));
-        for queue in queues.filter(|queue| queue.address_id() == address) {
-            chosen.add(queue, message);
+        for queue in queues {
+            if queue.address_id() == address || reaches(&self.cx, message, &queue.address) {
+                chosen.add(queue, message);
+            }
         }
         chosen
     }
 }
 
-/// Removes the [`ROUTE_TO`] property from a message, and returns its queue ids.
-pub(super) fn take_named(message: &mut Message) -> Option<Named> {
-    if message.properties.is_empty() {
-        return None;
-    }
-    let Value::Bytes(numbers) = message.properties.get(ROUTE_TO)? else {
+/// Whether `address` is the message's, or a wildcard address that matches it.
+pub(super) fn reaches(cx: &Context, message: &Message, address: &str) -> bool {
+    let sent_to = split_fqqn(&message.address).0;
+    address == sent_to || cx.settings.wildcard.matches(address, sent_to)
+}
+
+/// The distinct queue ids in a property, if the message has it.
+pub(super) fn ids_in(message: &Message, property: &str) -> Option<Named> {
+    let Value::Bytes(numbers) = message.properties.get(property)? else {
         return None;
     };
     let numbers = numbers.as_chunks::<8>().0.iter();
     let mut named: Named = numbers.map(|it| QueueId(u64::from_be_bytes(*it))).collect();
     named.sort_unstable();
     named.dedup();
-    message.properties = message.properties.without(&[ROUTE_TO]).finish();
     Some(named)
+}
+
+/// Removes the forwarding headers from a message, and returns the queue ids in [`ROUTE_TO`].
+pub(super) fn take_named(message: &mut Message) -> Option<Named> {
+    if !message.properties.has_name(is_forwarding_header) {
+        return None;
+    }
+    let named = ids_in(message, ROUTE_TO);
+    message.properties = message.properties.without_forwarding_headers();
+    named
 }

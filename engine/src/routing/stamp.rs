@@ -8,6 +8,7 @@ use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 use smallvec::SmallVec;
 
+use super::forwarded::has_headers;
 use super::{Router, Target};
 
 impl Router {
@@ -50,6 +51,11 @@ impl Router {
         if arrival.is_none() && !user {
             return message;
         }
+        // What the first node has stamped stays.
+        let is_forwarded = self.cx.is_member(from, session) && has_headers(&message);
+        let replaces = |name| !is_forwarded || message.properties.get(name).is_none();
+        let user = user && replaces(properties::VALIDATED_USER);
+        let arrival = arrival.filter(|_| replaces(properties::INGRESS_TIMESTAMP));
         let mut replaced: SmallVec<[&str; 2]> = SmallVec::new();
         replaced.extend(user.then_some(properties::VALIDATED_USER));
         replaced.extend(arrival.and(Some(properties::INGRESS_TIMESTAMP)));

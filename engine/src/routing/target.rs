@@ -13,6 +13,7 @@ use hind_model::security::permissions::Permission;
 use super::cluster::remote_address::{reaches_remote_anycast, reaches_remote_queues};
 use super::{Router, Target};
 use crate::address::full_policy::Verdict;
+use crate::session::reserved::poses_as_notification;
 use crate::turn::Turn;
 
 impl Router {
@@ -70,7 +71,8 @@ impl Router {
         self.find_or_create(from, session, send, turn)
     }
 
-    fn check_sender(
+    /// Checks that the user may send this message.
+    pub(super) fn check_sender(
         &mut self,
         from: ConnectionId,
         session: SessionId,
@@ -78,6 +80,10 @@ impl Router {
     ) -> Result<(), Refusal> {
         self.cx
             .authorize(from, session, Permission::Send, &send.message.address)?;
+        if poses_as_notification(&self.cx.settings, &send.message) {
+            self.cx
+                .authorize_member(from, session, Permission::Send, &send.message.address)?;
+        }
         if self.cx.settings.reject_empty_validated_user
             && !self.has_validated_user(from, session, &send.message)
         {

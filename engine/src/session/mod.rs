@@ -5,6 +5,7 @@ pub(crate) mod blocks;
 pub(crate) mod connection_names;
 pub(crate) mod facts;
 pub(crate) mod metadata;
+pub(crate) mod reserved;
 pub(crate) mod transaction;
 pub(crate) mod transfer;
 
@@ -22,8 +23,10 @@ use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 
 use crate::settings::Settings;
+use crate::state::bridge_id_cache::Stream;
 use crate::storage::Position;
 use facts::ConnectionFacts;
+use reserved::is_reserved;
 use transaction::{Association, Transaction};
 use transfer::{Download, Upload};
 
@@ -64,6 +67,8 @@ pub struct Client {
     pub since: u64,
     /// The address it last sent to, so that the next send need not look it up.
     pub last_address: Option<(Arc<str>, AddressId)>,
+    /// The last address for which the loss of its forwarded messages was logged.
+    pub(crate) last_dropped: Option<Arc<str>>,
 }
 
 impl Client {
@@ -92,6 +97,8 @@ pub struct Session {
     pub stopped: bool,
     /// The producers that the client has declared, each with its creation time in ms since 1970.
     pub(crate) producers: BTreeMap<u64, (Producer, u64)>,
+    /// The stream of the last duplicate id that it has sent as a bridge, with the name of its cache.
+    pub(crate) bridge_stream: Option<Box<(Stream, Arc<str>)>>,
     granted: Option<(Permission, Arc<str>)>,
     /// Whether it is exempt from permission checks.
     trusted: bool,
@@ -109,6 +116,7 @@ impl Session {
             metadata: BTreeMap::new(),
             stopped: false,
             producers: BTreeMap::new(),
+            bridge_stream: None,
             granted: None,
         }
     }
@@ -153,8 +161,9 @@ impl Session {
             return Ok(());
         }
         let (address, queue) = split_fqqn(name);
-        if permissions_on(settings, name)
-            .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))
+        if !is_reserved(settings, permission, name)
+            && permissions_on(settings, name)
+                .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))
         {
             self.granted = Some((permission, name.clone()));
             return Ok(());
@@ -179,6 +188,7 @@ impl Session {
                 .security
                 .most_specific(&settings.lookup_name(address));
             permissions.is_some_and(|it| it.allows(permission, &self.identity.roles))
+                && !is_reserved(settings, permission, address)
         };
         if !settings.security_enabled || self.trusted || is_granted() {
             return Ok(());

@@ -2,6 +2,7 @@
 //! Duplicate detection: the last ids seen on each address (manual, chapter Duplicate Message Detection).
 
 use std::collections::BTreeMap;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -40,6 +41,17 @@ impl DuplicateIdCaches {
     pub fn len(&self, address: &str) -> usize {
         let cache = self.by_address.get(address);
         cache.map_or(0, |cache| cache.by_id.len())
+    }
+
+    /// The number of caches whose names begin with `prefix`, and the name of the one whose newest id is the oldest.
+    pub(crate) fn least_recent(&self, prefix: &str) -> (usize, Option<&Arc<str>>) {
+        let from = (Bound::Included(prefix), Bound::Unbounded);
+        let caches = self.by_address.range::<str, _>(from);
+        let caches = caches.take_while(|(name, _)| name.starts_with(prefix));
+        let oldest = caches
+            .clone()
+            .min_by_key(|(_, it)| it.by_age.keys().next_back());
+        (caches.count(), oldest.map(|(name, _)| name))
     }
 
     /// Adds an id; calls `forgotten` with the sequence of every id that it evicts.

@@ -257,7 +257,7 @@ impl Transactions {
     }
 
     /// The open transaction, if another operation with `bytes` of messages fits into it. Otherwise marks it as failed.
-    fn reserve_operation<'a>(
+    pub(super) fn reserve_operation<'a>(
         &'a mut self,
         cx: &'a mut Context,
         from: ConnectionId,

@@ -6,6 +6,7 @@ mod branches;
 mod commit;
 pub(crate) mod conclude;
 pub(crate) mod end;
+mod handed_over;
 pub(crate) mod keep;
 mod large_branch;
 mod large_commit;

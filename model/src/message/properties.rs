@@ -44,7 +44,7 @@ pub const ACKNOWLEDGE_ON: &str = "_AMQ_ACK_ROUTE_TO";
 pub const SCALE_DOWN_TO: &str = "_AMQ_SCALEDOWN_TO";
 /// The id by which the target of a bridge recognises a message that is sent again (bytes).
 pub const BRIDGE_DUPLICATE_ID: &str = "_AMQ_BRIDGE_DUP";
-/// One of the queues that a forwarded message names is anycast (null). Only Hind nodes send it to each other.
+/// Whether one of the queues that a forwarded message names is anycast and not temporary (boolean). Only Hind sends it.
 pub const ROUTED_ANYCAST: &str = "_AMQ_ROUTE_TO_ANYCAST";
 /// The user the broker validated.
 pub const VALIDATED_USER: &str = "_AMQ_VALIDATED_USER";

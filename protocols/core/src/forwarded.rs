@@ -165,8 +165,11 @@ impl Encoder {
         for (name, ids) in route {
             properties.push(name, Value::Bytes(ids));
         }
-        if self.is_hind && !route.is_empty() && message.properties.get(ROUTED_ANYCAST).is_some() {
-            properties.push(ROUTED_ANYCAST, Value::Null);
+        if self.is_hind
+            && !route.is_empty()
+            && let Some(is_anycast) = message.properties.get(ROUTED_ANYCAST)
+        {
+            properties.push(ROUTED_ANYCAST, is_anycast);
         }
         properties.extend(&message.properties, |name| {
             let is_replaced = *routing != DivertRouting::Pass && name == ROUTING_TYPE.as_bytes()

@@ -40,6 +40,11 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     // As in Artemis, the address parameter has no effect: the queue's filter selects.
     operation("sendQueueInfoToQueue", &[Text, Text], |call, (), with| {
+        if !call.router.cx.acts_as_member(call.from, call.session) {
+            return Err(Failure::new(
+                "Only the cluster user may call sendQueueInfoToQueue",
+            ));
+        }
         let name = with.name(0)?;
         let queue = call.router.cx.state.queues.named(&name);
         let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};
-use hind_model::message::properties::ROUTE_TO;
+use hind_model::message::properties::{ROUTE_TO, ROUTED_ANYCAST};
 use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
 use smallvec::SmallVec;
 
@@ -13,6 +13,7 @@ use super::balance::Sent;
 use super::members::ensure_queue;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::member::MemberId;
+use crate::routing::named::reaches;
 use crate::routing::{Chosen, Routed, Router};
 use crate::turn::Turn;
 
@@ -20,15 +21,35 @@ use crate::turn::Turn;
 #[derive(Debug, Default)]
 pub(crate) struct Forwards(SmallVec<[(MemberId, RemoteIds); 1]>);
 
-/// Queue ids as they are sent: eight bytes each, big-endian.
-type RemoteIds = SmallVec<[u8; 16]>;
+/// The selected queues of one member.
+#[derive(Debug, Default)]
+struct RemoteIds {
+    /// As they are sent: eight bytes each, big-endian.
+    ids: SmallVec<[u8; 16]>,
+    /// The value of [`ROUTED_ANYCAST`]; `None`: the member has not announced their routing types.
+    has_anycast: Option<bool>,
+}
+
+impl RemoteIds {
+    fn add(&mut self, binding: &RemoteBinding) {
+        let announced = &binding.announced;
+        self.ids.extend_from_slice(&announced.id.to_be_bytes());
+        let is_anycast = |routing| routing == RoutingType::Anycast && !announced.is_temporary();
+        self.has_anycast = self.has_anycast.max(announced.routing.map(is_anycast));
+    }
+
+    fn of(binding: &RemoteBinding) -> Self {
+        let mut one = Self::default();
+        one.add(binding);
+        one
+    }
+}
 
 impl Forwards {
     pub fn add(&mut self, binding: &RemoteBinding) {
-        let id = binding.announced.id.to_be_bytes();
         match self.0.iter_mut().find(|it| it.0 == binding.member) {
-            Some((_, ids)) => ids.extend_from_slice(&id),
-            None => self.0.push((binding.member, RemoteIds::from_slice(&id))),
+            Some((_, ids)) => ids.add(binding),
+            None => self.0.push((binding.member, RemoteIds::of(binding))),
         }
     }
 }
@@ -36,10 +57,11 @@ impl Forwards {
 /// The remote bindings among the ids that a member has named in a message, which then takes a further hop.
 pub(crate) fn named_forwards(router: &Router, message: &Message, named: &[QueueId]) -> Forwards {
     let mut forwards = Forwards::default();
-    let (bindings, syntax) = (&router.cluster.bindings, router.cx.settings.wildcard);
-    for binding in named.iter().filter_map(|id| bindings.get(*id)) {
-        let (address, sent_to) = (&*binding.announced.address, split_fqqn(&message.address).0);
-        if address == sent_to || syntax.matches(address, sent_to) {
+    for binding in named
+        .iter()
+        .filter_map(|id| router.cluster.bindings.get(*id))
+    {
+        if reaches(&router.cx, message, &binding.announced.address) {
             forwards.add(binding);
         }
     }
@@ -76,7 +98,7 @@ pub(crate) fn route_to_binding(
     turn: &mut Turn<'_>,
 ) -> Option<Routed> {
     let binding = router.cluster.bindings.get(binding)?;
-    let (member, id) = (binding.member, binding.announced.id.to_be_bytes());
+    let (member, id) = (binding.member, RemoteIds::of(binding));
     route_copy(router, message, member, &id, 0, turn)
 }
 
@@ -84,14 +106,17 @@ fn route_copy(
     router: &mut Router,
     message: &Message,
     id: MemberId,
-    remote_ids: &[u8],
+    remote: &RemoteIds,
     scheduled: u64,
     turn: &mut Turn<'_>,
 ) -> Option<Routed> {
     let member = router.cluster.members.get(&id)?;
-    let extra = member.route_to.len() + remote_ids.len() + 8;
+    let extra = member.route_to.len() + remote.ids.len() + ROUTED_ANYCAST.len() + 12;
     let mut properties = without_routes(&message.properties, extra);
-    properties.push(&member.route_to, Value::Bytes(remote_ids));
+    properties.push(&member.route_to, Value::Bytes(&remote.ids));
+    if let Some(has_anycast) = remote.has_anycast {
+        properties.push(ROUTED_ANYCAST, Value::Boolean(has_anycast));
+    }
     let mut queue = member.queue;
     if router.cx.state.queues.get(queue).is_none() {
         let name = member.queue_name.clone();

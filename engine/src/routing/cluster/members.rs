@@ -117,6 +117,7 @@ fn name_prefix(settings: &Settings, connection: usize) -> String {
 
 /// The store-and-forward queue of this name, created if it is missing.
 pub(super) fn ensure_queue(router: &mut Router, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
+    router.cx.separate_ids(turn.now.wall);
     let existing = router.cx.state.queues.named(name).map(|it| it.id());
     let id = existing.unwrap_or_else(|| {
         let routing = RoutingType::Multicast;

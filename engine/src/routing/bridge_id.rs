@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Recognises a message that a bridge sends again, by its [`BRIDGE_DUPLICATE_ID`].
+//!
+//! Each stream of messages has [a cache of its own](crate::state::bridge_id_cache), so that no other sender can evict or
+//! forge its ids. The ids are journalled with their messages whatever `persist-id-cache` says.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::message::properties::{BRIDGE_DUPLICATE_ID, ROUTE_TO};
+use hind_model::message::{Message, Value};
+
+use crate::context::Context;
+use crate::state::bridge_id_cache::{CACHES_MAX, Stream, owner_prefix};
+use crate::storage::record::{DuplicateIdRecord, Record};
+use crate::turn::{Turn, Unit};
+
+/// The records that remember the message's id, to be committed with it; none if it has no id. `None`: it is a duplicate.
+///
+/// # Errors
+/// The id is too long, or the session is unknown.
+pub(super) fn remember(
+    cx: &mut Context,
+    from: ConnectionId,
+    session: SessionId,
+    message: &Message,
+    turn: &mut Turn<'_>,
+) -> Result<Option<Unit>, Refusal> {
+    let mut unit = Unit::new();
+    let Some(Value::Bytes(id)) = message.properties.get(BRIDGE_DUPLICATE_ID) else {
+        return Ok(Some(unit));
+    };
+    let session = cx.session_mut(from, session);
+    let session = session.ok_or(Refusal::Unknown("session"))?;
+    // An Artemis node has one bridge to this node for all addresses of the cluster.
+    let address = || {
+        let is_clustered = session.identity.is_member && message.properties.get(ROUTE_TO).is_some();
+        (!is_clustered).then(|| split_fqqn(&message.address).0)
+    };
+    let (stream, id) = Stream::of(id, address)
+        .ok_or(Refusal::LimitReached("length of a bridge's duplicate id"))?;
+    let cache = match session.bridge_stream.as_deref() {
+        Some((last, cache)) if *last == stream => Arc::clone(cache),
+        _ => {
+            let cache = stream.cache_name(&session.identity);
+            session.bridge_stream = Some(Box::new((stream, Arc::clone(&cache))));
+            cache
+        }
+    };
+    let caches = &cx.state.duplicates;
+    if caches.contains(&cache, id) {
+        return Ok(None);
+    }
+    if caches.len(&cache) == 0 {
+        let (count, oldest) = caches.least_recent(owner_prefix(&cache));
+        let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
+        unit.extend(evicted.map(Record::DuplicateIdsCleared));
+        cx.spend(count as u64 / 16);
+    }
+    unit.push(Record::DuplicateId(DuplicateIdRecord {
+        address: cache,
+        // The one allocation: a slice would keep the message's properties in memory.
+        id: Bytes::copy_from_slice(id),
+        sequence: cx.new_id(turn),
+    }));
+    Ok(Some(unit))
+}

@@ -1,0 +1,300 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Messages with forwarding headers: from a cluster member, a bridge, a node that scales down, or `artemis data imp`.
+//!
+//! This module decides which headers count, and leaves in [`ROUTE_TO`] only ids that [routing](super::named) may follow.
+//! A member's message has been acknowledged to its producer, so it is not refused or dropped because a queue is gone.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::message::properties::{
+    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, ROUTE_TO, ROUTED_ANYCAST, SCALE_DOWN_TO,
+    is_forwarding_header,
+};
+use hind_model::message::{Message, PropertiesBuilder, Value};
+
+use super::choose::takes;
+use super::named::{Named, ids_in, reaches};
+use super::undelivered::{Cause, copy_of};
+use super::{Router, Target, bridge_id};
+use crate::address::full_policy::Verdict;
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::turn::{Turn, Unit};
+
+/// Whether a message must pass through this module.
+#[inline]
+pub(crate) fn has_headers(message: &Message) -> bool {
+    message.properties.has_name(is_forwarding_header)
+}
+
+/// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits
+/// until the original is durable.
+pub(crate) fn receive(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    mut send: Send,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    router.check_sender(from, session, &send)?;
+    let cx = &mut router.cx;
+    let Some(unit) = bridge_id::remember(cx, from, session, &send.message, turn)? else {
+        cx.wait_for_everything(from, turn);
+        return Ok(());
+    };
+    if !cx.acts_as_member(from, session) {
+        restrict(cx, &mut send.message, true);
+        return router.send_with(from, session, send, unit, turn);
+    }
+    let Some(named) = resolve(router, from, session, &mut send, turn) else {
+        return router.send_with(from, session, send, unit, turn);
+    };
+    let address = match named {
+        Resolved::Queues => address_of(router, &send.message, turn),
+        Resolved::Unsubscribed => {
+            router.cx.commit(Some(from), &unit, true, turn);
+            return Ok(());
+        }
+        Resolved::Nowhere => {
+            dead_letter(router, from, &send, unit, turn);
+            return Ok(());
+        }
+    };
+    let Router {
+        cx, pages, flow, ..
+    } = router;
+    match flow.admit_message(cx, pages, from, &send.message, address, turn)? {
+        Verdict::Drop => cx.commit(Some(from), &unit, true, turn),
+        Verdict::Accept => {
+            let queue = None;
+            router.accept(from, session, send, Target { address, queue }, unit, turn);
+        }
+    }
+    Ok(())
+}
+
+/// Prepares a message that [`has_headers`] for its transaction. No bridge sends in one, so its duplicate id is ignored.
+///
+/// Returns the local queues in [`ACKNOWLEDGE_ON`], which the message no longer names, and whether it goes anywhere else.
+pub(crate) fn prepare_for_transaction(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    send: &mut Send,
+    turn: &mut Turn<'_>,
+) -> (Named, bool) {
+    if !router.cx.acts_as_member(from, session) {
+        restrict(&router.cx, &mut send.message, false);
+        return (Named::new(), true);
+    }
+    let mut acknowledged = ids_in(&send.message, ACKNOWLEDGE_ON).unwrap_or_default();
+    resolve(router, from, session, send, turn);
+    let mut named = ids_in(&send.message, ROUTE_TO);
+    let is_named = |id: &QueueId| {
+        named
+            .as_ref()
+            .is_some_and(|it| it.binary_search(id).is_ok())
+    };
+    acknowledged.retain(|id| is_named(id) && router.cx.state.queues.get(*id).is_some());
+    if let Some(named) = &mut named {
+        named.retain(|id| acknowledged.binary_search(id).is_err());
+    }
+    set_headers(&mut send.message, named.as_deref(), false);
+    let is_sent = acknowledged.is_empty() || named.is_some_and(|named| !named.is_empty());
+    (acknowledged, is_sent)
+}
+
+/// Removes what an ordinary user may not ask for. Such a user may name queues of the message's own address.
+fn restrict(cx: &Context, message: &mut Arc<Message>, keeps_id: bool) {
+    let is_other =
+        |name: &[u8]| name != BRIDGE_DUPLICATE_ID.as_bytes() && is_forwarding_header(name);
+    if keeps_id && !message.properties.has_name(is_other) {
+        return;
+    }
+    let mut named = ids_in(message, ROUTE_TO);
+    if let Some(named) = &mut named {
+        let address = split_fqqn(&message.address).0;
+        named.retain(|id| {
+            cx.state
+                .queues
+                .get(*id)
+                .is_some_and(|it| *it.address == *address)
+        });
+    }
+    set_headers(message, named.as_deref(), keeps_id);
+}
+
+/// Replaces the forwarding headers by these queue ids and, with `keeps_id`, the duplicate id.
+fn set_headers(message: &mut Arc<Message>, named: Option<&[QueueId]>, keeps_id: bool) {
+    let mut properties = PropertiesBuilder::with_capacity(message.properties.encoded().len());
+    if let Some(named) = named {
+        let ids: Vec<u8> = named.iter().flat_map(|id| id.0.to_be_bytes()).collect();
+        properties.push(ROUTE_TO, Value::Bytes(&ids));
+    }
+    properties.extend(&message.properties, |name| {
+        !is_forwarding_header(name) || keeps_id && name == BRIDGE_DUPLICATE_ID.as_bytes()
+    });
+    Arc::make_mut(message).properties = properties.finish();
+}
+
+/// What has become of the queues that a member has named.
+#[derive(Clone, Copy, Debug)]
+enum Resolved {
+    /// The message names at least one queue that exists.
+    Queues,
+    /// They were subscriptions or temporary queues, and have ended.
+    Unsubscribed,
+    /// An anycast queue is gone, and no other can take its place.
+    Nowhere,
+}
+
+/// Makes [`ROUTE_TO`] name the queues that get a member's message. `None`: the member has named none.
+fn resolve(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    send: &mut Send,
+    turn: &mut Turn<'_>,
+) -> Option<Resolved> {
+    let message = &*send.message;
+    let (mut found, is_complete) = match ids_in(message, ROUTE_TO) {
+        Some(mut named) => {
+            let count = named.len();
+            router.cx.state.work.spend_each(count);
+            named.retain(|id| routing_of(router, message, *id).is_some());
+            if named.len() == count && count > 0 {
+                return Some(Resolved::Queues);
+            }
+            (named, false)
+        }
+        None => bindings_of_third_node(router, message, &ids_in(message, SCALE_DOWN_TO)?),
+    };
+    let is_anycast = |id: &QueueId| routing_of(router, message, *id) == Some(RoutingType::Anycast);
+    let needs_queue =
+        !is_complete && !found.iter().any(is_anycast) && was_anycast(&router.cx, send);
+    if needs_queue {
+        found.extend(substitute(router, from, session, send, turn));
+    }
+    set_headers(&mut send.message, Some(&found), true);
+    Some(match (found.is_empty(), needs_queue) {
+        (false, _) => Resolved::Queues,
+        (true, false) => Resolved::Unsubscribed,
+        (true, true) => Resolved::Nowhere,
+    })
+}
+
+/// The routing type of the local or remote queue with this id, if the message's address reaches it. Artemis does not
+/// announce that of its queues; they count as anycast, so that the message gets no second queue.
+fn routing_of(router: &Router, message: &Message, id: QueueId) -> Option<RoutingType> {
+    let local = router.cx.state.queues.get(id);
+    let (address, routing) = local
+        .map(|it| (&it.address, Some(it.routing())))
+        .or_else(|| {
+            let announced = &router.cluster.bindings.get(id)?.announced;
+            Some((&announced.address, announced.routing))
+        })?;
+    reaches(&router.cx, message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
+}
+
+/// The remote bindings for the ids that a third node has given its queues, and whether each id has one. The header does
+/// not name that node, so the first queue with the id that the address reaches is taken.
+fn bindings_of_third_node(router: &Router, message: &Message, ids: &[QueueId]) -> (Named, bool) {
+    let (bindings, address) = (
+        &router.cluster.bindings,
+        split_fqqn(&message.address).0.into(),
+    );
+    let mut found = BTreeMap::new();
+    for binding in bindings.reach(&address).flat_map(|(_, it)| bindings.of(it)) {
+        let theirs = QueueId(binding.announced.id);
+        if ids.binary_search(&theirs).is_ok() {
+            found.entry(theirs).or_insert(binding.id);
+        }
+    }
+    let is_complete = found.len() == ids.len();
+    (found.into_values().collect(), is_complete)
+}
+
+/// Whether a queue that is gone was anycast. Hind says so; for Artemis the message and the address must tell.
+fn was_anycast(cx: &Context, send: &Send) -> bool {
+    let message = &*send.message;
+    if let Some(Value::Boolean(is_anycast)) = message.properties.get(ROUTED_ANYCAST) {
+        return is_anycast;
+    }
+    let address = cx.state.addresses.named(split_fqqn(&message.address).0);
+    match send.routing {
+        Some(routing) => routing == RoutingType::Anycast,
+        None => address.map_or(message.published.is_none(), |it| it.record.anycast),
+    }
+}
+
+/// A local anycast queue for the message's address, auto-created as for a send. One with consumers is preferred.
+fn substitute(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    send: &Send,
+    turn: &mut Turn<'_>,
+) -> Option<QueueId> {
+    let routing = Some(RoutingType::Anycast);
+    let send = Send {
+        routing,
+        ..send.clone()
+    };
+    let target = router.locate(from, session, &send, turn).ok()?;
+    let cx = &router.cx;
+    let queues = cx.state.addresses.get(target.address)?.queues.iter();
+    let queues = queues.filter(|id| target.queue.is_none_or(|only| only == **id));
+    let queues = queues.filter_map(|id| cx.state.queues.get(*id));
+    let queues = queues.filter(|queue| takes(cx, queue, &send.message, routing, None));
+    Some(queues.min_by_key(|it| it.consumers.is_empty())?.id())
+}
+
+/// The address of a message whose queues exist. It is missing if those are wildcard queues.
+fn address_of(router: &mut Router, message: &Message, turn: &mut Turn<'_>) -> AddressId {
+    let name = split_fqqn(&message.address).0;
+    router.bound_address(name, turn).unwrap_or_else(|| {
+        router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn)
+    })
+}
+
+/// Routes a message that has lost its queue to the dead-letter address, or else logs that it is dropped.
+fn dead_letter(
+    router: &mut Router,
+    from: ConnectionId,
+    send: &Send,
+    mut unit: Unit,
+    turn: &mut Turn<'_>,
+) {
+    let name = split_fqqn(&send.message.address).0;
+    let message = Message {
+        properties: send.message.properties.without_forwarding_headers(),
+        ..Message::clone(&send.message)
+    };
+    let settings = router.cx.settings_for(name);
+    let target = router.undelivered_target(&settings, &message, name, Cause::Dead, turn);
+    let routed = target.map(|(target, address)| {
+        router.route_copy(copy_of(&message, None, None), target, address, turn)
+    });
+    let Some(routed) = routed.filter(|routed| routed.reaches_a_queue()) else {
+        router.cx.dropped.dead += 1;
+        let last = router
+            .cx
+            .clients
+            .get_mut(from)
+            .map(|it| &mut it.last_dropped);
+        if let Some(last) = last.filter(|last| last.as_deref() != Some(name)) {
+            let address = last.insert(name.into()).clone();
+            turn.notices.push(Notice::Unrouted { address });
+        }
+        return router.cx.commit(Some(from), &unit, true, turn);
+    };
+    routed.records(&mut unit);
+    router.cx.commit(Some(from), &unit, true, turn);
+    router.enqueue_routed(Some(from), routed, turn);
+}
