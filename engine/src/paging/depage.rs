@@ -283,7 +283,7 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
         };
         return Some((Purpose::Due, place));
     }
-    if queue.consumers.is_empty() || queue.is_suspended() {
+    if (queue.consumers.is_empty() || queue.is_suspended()) && !queue.is_redistributing() {
         return None;
     }
     if may_depage(cx, id, Purpose::Next) && !has_prefetched(cx, id) {

@@ -79,7 +79,7 @@ impl Queue {
 
     /// Whether [`Queue::dispatch`] has anything to do for a new message.
     pub(crate) fn needs_dispatch(&self) -> bool {
-        !self.consumers.is_empty() || self.replaces_messages()
+        !self.consumers.is_empty() || self.replaces_messages() || self.has_redistributor()
     }
 
     fn replaces_messages(&self) -> bool {
@@ -135,6 +135,8 @@ impl Queue {
     pub(crate) fn remove_consumer(&mut self, key: ConsumerKey) -> Option<Consumer> {
         let consumer = self.consumers.remove(&key)?;
         self.scanning.remove(&key);
+        // The messages that this consumer selected stay for `redistribution-delay`.
+        self.stop_redistribution();
         if !self.cursor.ahead.is_empty() {
             self.cursor.ahead.leave(key);
         }
@@ -153,6 +155,7 @@ impl Queue {
     /// Removes all consumers without settling their deliveries, and frees the maps' nodes, which outlast the last removal.
     pub(crate) fn clear_consumers(&mut self) {
         self.consumers.clear();
+        self.stop_redistribution();
         self.available.clear();
         self.scanning.clear();
         self.scanned_max = None;
@@ -261,7 +264,7 @@ impl Queue {
     /// The consumer's next message. Records how far it has scanned, so that no message is examined twice.
     pub(super) fn next_for(&mut self, key: ConsumerKey, budget: &mut usize) -> Option<MessageId> {
         let scans = self.is_scanned_by_all();
-        let consumer = self.consumers.get_mut(&key)?;
+        let consumer = self.scanner_mut(key)?;
         if !scans && consumer.takes_all() {
             return self.ready.first();
         }
@@ -271,7 +274,7 @@ impl Queue {
             has_skipped: false,
         };
         let next = self.scan_ready(key, &mut scan, budget);
-        if let Some(consumer) = self.consumers.get_mut(&key) {
+        if let Some(consumer) = self.scanner_mut(key) {
             consumer.scanned = scan.scanned;
             consumer.returned = scan.returned;
         }
@@ -291,7 +294,7 @@ impl Queue {
         scan: &mut Scan,
         budget: &mut usize,
     ) -> Option<MessageId> {
-        let consumer = self.consumers.get(&key)?;
+        let scanner = (key, self.scanner(key)?);
         for level in (0..10u8).rev() {
             let returned = self.returned_to(key, 9 - level, scan);
             let level = usize::from(level);
@@ -306,7 +309,7 @@ impl Queue {
             let unseen = self.ready.after(level, *scanned);
             for id in unseen.take_while(|id| *id < before) {
                 let entry = self.entries.get(id).expect("ready ids have entries");
-                let takes = *budget > 0 && consumer.takes(&entry.message, entry.origin, key.0);
+                let takes = *budget > 0 && self.is_taken_by(scanner, &entry.message, entry.origin);
                 if *budget == 0 || takes && self.has_group(key, entry) {
                     found = Some(id);
                     break;
@@ -347,7 +350,7 @@ impl Queue {
         }
         let mut past = Vec::new();
         for key in &self.scanning {
-            let scanned = self.consumers.get(key).map(|of| of.scanned[level]);
+            let scanned = self.scanner(*key).map(|of| of.scanned[level]);
             if scanned.is_some_and(|scanned| scanned >= id) {
                 past.push(*key);
             }
@@ -357,25 +360,24 @@ impl Queue {
 
     /// Adds a message that a consumer's scan will not reach to its `returned`, if the consumer accepts it.
     pub(super) fn offer(&mut self, key: ConsumerKey, id: MessageId) {
-        let Some(entry) = self.entries.get(id) else {
+        let (Some(entry), Some(consumer)) = (self.entries.get(id), self.scanner(key)) else {
             return;
         };
-        let scans = self.is_scanned_by_all();
-        let Some(consumer) = self.consumers.get_mut(&key) else {
-            return;
-        };
-        let takes_first = consumer.takes_all() && !scans;
-        if takes_first || !consumer.takes(&entry.message, entry.origin, key.0) {
+        let takes_first = consumer.takes_all() && !self.is_scanned_by_all();
+        if takes_first || !self.is_taken_by((key, consumer), &entry.message, entry.origin) {
             return;
         }
-        let priority = entry.message.priority.min(9);
-        consumer.returned.insert((9 - priority, id));
+        let rank = 9 - entry.message.priority.min(9);
         let there = self.ready.len() + self.cursor.ahead.len();
-        if consumer.returned.len() > 64 && consumer.returned.len() > 2 * there {
-            let entries = &self.entries;
-            consumer
-                .returned
-                .retain(|(_, id)| entries.get(*id).is_some_and(is_deliverable));
+        let compacted = (consumer.returned.len() >= 64.max(2 * there)).then(|| {
+            let is_there = |(_, id): &_| self.entries.get(*id).is_some_and(is_deliverable);
+            consumer.returned.iter().copied().filter(is_there).collect()
+        });
+        if let Some(consumer) = self.scanner_mut(key) {
+            if let Some(compacted) = compacted {
+                consumer.returned = compacted;
+            }
+            consumer.returned.insert((rank, id));
         }
     }
 }

@@ -90,7 +90,7 @@ fn bucket(group: &str, buckets: Option<u32>) -> u32 {
 }
 
 /// The group a message belongs to.
-fn group_of(message: &Message) -> Option<Cow<'_, str>> {
+pub(crate) fn group_of(message: &Message) -> Option<Cow<'_, str>> {
     if message.properties.is_empty() {
         return None;
     }

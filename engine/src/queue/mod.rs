@@ -21,6 +21,7 @@ pub(crate) mod pause;
 mod purge;
 mod read_ahead;
 pub mod ready;
+pub(crate) mod redistributor;
 mod replay;
 mod reserved;
 mod resume;
@@ -49,6 +50,7 @@ use last_value::LastValues;
 use page_cursor::LazyCursor;
 use pause::Pauses;
 use ready::Ready;
+use redistributor::Redistributor;
 use slow_consumer::LastCheck;
 use tally::Tally;
 
@@ -151,6 +153,7 @@ pub struct Queue {
     last_slow_check: Option<Box<LastCheck>>,
     /// Boxed, because most queues have one and a node of the map has space for eleven.
     pub(crate) consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
+    redistributor: Option<Box<Redistributor>>,
     /// The number of termini whose links are attached or may resume.
     pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
@@ -212,6 +215,7 @@ impl Queue {
             ring_len: 0,
             last_slow_check: None,
             consumers: BTreeMap::new(),
+            redistributor: None,
             sources: 0,
             browsers: BTreeMap::new(),
             available: BTreeMap::new(),

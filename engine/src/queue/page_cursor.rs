@@ -164,17 +164,14 @@ impl Queue {
         place: Place,
         window: Window,
     ) -> Option<ConsumerKey> {
-        let available = self.available.values().flatten().copied();
-        let available = available.filter(|key| self.is_served(key));
-        let mut searching = available.filter(|key| {
-            self.consumers.get(key).is_some_and(|consumer| {
+        self.receivers().find(|key| {
+            self.scanner(*key).is_some_and(|consumer| {
                 !consumer.takes_all()
                     && consumer.searched == place
-                    && consumer.takes(message, origin, key.0)
+                    && self.is_taken_by((*key, consumer), message, origin)
                     && self.may_search(*key, window)
             })
-        });
-        searching.next()
+        })
     }
 
     /// Moves the searching consumers at `from` to `to`. A consumer that was opened during the read is not at `from`.
@@ -203,7 +200,7 @@ impl Queue {
 
     fn set_search_position(&mut self, consumers: Vec<ConsumerKey>, to: Place) {
         for key in consumers {
-            if let Some(consumer) = self.consumers.get_mut(&key) {
+            if let Some(consumer) = self.scanner_mut(key) {
                 let from = std::mem::replace(&mut consumer.searched, to);
                 self.offer_between(key, from, to);
             }
@@ -212,9 +209,7 @@ impl Queue {
 
     /// The consumers with a filter that can take a delivery and may search further, with their search positions.
     fn searching(&self, window: Window) -> Vec<(ConsumerKey, Place)> {
-        let available = self.available.values().flatten().copied();
-        let available = available.filter(|key| self.is_served(key));
-        let available = available.filter_map(|key| Some((key, self.consumers.get(&key)?)));
+        let available = self.receivers().filter_map(|key| Some((key, self.scanner(key)?)));
         let searching =
             available.filter(|(key, of)| !of.takes_all() && self.may_search(*key, window));
         searching.map(|(key, of)| (key, of.searched)).collect()

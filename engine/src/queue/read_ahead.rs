@@ -164,13 +164,15 @@ impl Queue {
     /// Rewinds the search of every consumer that was offered a message which has been evicted from memory.
     pub(crate) fn rewind_search(&mut self, message: &Message, at: InPage) {
         let returned = (9 - message.priority.min(9), message.id);
-        for key in &self.scanning {
-            if let Some(consumer) = self.consumers.get_mut(key)
+        let scanning = std::mem::take(&mut self.scanning);
+        for key in &scanning {
+            if let Some(consumer) = self.scanner_mut(*key)
                 && consumer.returned.remove(&returned)
             {
                 consumer.searched = consumer.searched.min(at);
             }
         }
+        self.scanning = scanning;
     }
 
     /// Offers a consumer with a filter the read-ahead messages in the range that it has just searched.
@@ -186,7 +188,7 @@ impl Queue {
     /// Offers a released read-ahead message to the consumers that have searched past its place.
     pub(super) fn offer_ahead(&mut self, id: MessageId, place: PagePlace) {
         let has_searched_past = |key: &ConsumerKey| {
-            let consumer = self.consumers.get(key);
+            let consumer = self.scanner(*key);
             let searched = consumer.map_or_else(InPage::default, |consumer| consumer.searched);
             (place.page, place.index) < (searched.page, searched.index)
         };
@@ -198,7 +200,7 @@ impl Queue {
 
     /// Whether the consumer has a filter. Any other waits for the page cursor, even if it skips some message groups.
     fn may_read_ahead(&self, key: &ConsumerKey) -> bool {
-        let consumer = self.consumers.get(key);
+        let consumer = self.scanner(*key);
         consumer.is_some_and(|consumer| !consumer.takes_all())
     }
 
@@ -234,7 +236,7 @@ impl Queue {
         assert_eq!(sum, ahead.memory, "{}: ahead", self.name());
         let finders = ahead.by_finder.iter();
         let found = finders.map(|(finder, of)| {
-            let gone = finder.is_some_and(|key| !self.consumers.contains_key(&key));
+            let gone = finder.is_some_and(|key| self.scanner(key).is_none());
             assert!(!gone, "{}: {finder:?} has left", self.name());
             of.messages
         });

@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Finds the messages of a queue that no local consumer selects and a consumer on another node does.
+//!
+//! The redistributor scans the queue and searches its pages like a consumer with a filter, so it examines no message twice. It is
+//! not among [`Queue::consumers`]: management, limits and auto-deletion do not see it.
+
+use std::collections::BTreeSet;
+
+use hind_model::command::Credit;
+use hind_model::id::{ConnectionId, ConsumerId, MessageId, SessionId};
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
+use super::Queue;
+use super::consumer::Consumer;
+use super::group::group_of;
+use super::pause::Pauses;
+use crate::consumer_key::ConsumerKey;
+
+/// The redistributor's key among the scanning consumers. No connection has this id.
+pub(super) const REDISTRIBUTOR: ConsumerKey = (ConnectionId(u64::MAX - 1), ConsumerId(0));
+
+/// The messages that the consumers of one remote queue would receive.
+#[derive(Clone, Debug)]
+pub(crate) struct Demand {
+    /// The filter of the remote queue.
+    pub filter: Option<Selector>,
+    /// The selectors of its consumers; `None` if one of them takes every message.
+    pub selectors: Option<Vec<Selector>>,
+}
+
+impl Demand {
+    fn includes(&self, message: &Message) -> bool {
+        let selects = |selector: &Selector| selector.matches(message);
+        self.filter.as_ref().is_none_or(selects)
+            && (self.selectors.as_ref()).is_none_or(|all| all.iter().any(selects))
+    }
+
+    /// Whether the texts of the selectors show that `other` includes no further message.
+    fn covers(&self, other: &Self) -> bool {
+        let has_selectors = match (&self.selectors, &other.selectors) {
+            (None, _) => true,
+            (Some(_), None) => false,
+            (Some(own), Some(others)) => {
+                let own = BTreeSet::from_iter(own.iter().map(Selector::text));
+                others.iter().all(|it| own.contains(it.text()))
+            }
+        };
+        has_selectors && (self.filter.is_none() || self.filter == other.filter)
+    }
+
+    /// The number of selectors that a message may be tested against.
+    pub fn cost(&self) -> usize {
+        1 + self.selectors.as_ref().map_or(0, Vec::len)
+    }
+}
+
+/// The state of a queue's redistribution.
+#[derive(Debug)]
+pub(super) struct Redistributor {
+    /// Holds the scan and search positions. It never gets a delivery.
+    scanner: Consumer,
+    demands: Vec<Demand>,
+}
+
+impl Queue {
+    /// Whether redistribution has started, even if the queue is paused.
+    pub(crate) fn has_redistributor(&self) -> bool {
+        self.redistributor.is_some()
+    }
+
+    /// Whether messages may be redistributed now. A queue without consumers does not wait for `consumers-before-dispatch`.
+    pub(crate) fn is_redistributing(&self) -> bool {
+        let ignored = Pauses {
+            dispatch_delay: self.pauses.dispatch_delay && self.consumers.is_empty(),
+            ..Pauses::default()
+        };
+        self.has_redistributor() && !self.record.paused && self.pauses == ignored
+    }
+
+    /// Whether the queue can hold messages for redistribution: it has no consumer without a selector, and is not
+    /// non-destructive.
+    pub(crate) fn may_have_unwanted(&self) -> bool {
+        let mut consumers = self.consumers.values();
+        !self.options.non_destructive && consumers.all(|it| it.selector.is_some())
+    }
+
+    /// Starts redistribution, or changes what the other nodes want. The scan restarts only if they may want more than before.
+    pub(crate) fn redistribute_for(&mut self, demands: Vec<Demand>) {
+        // Messages that were read ahead and are no longer wanted must not fill the redistributor's share of the window.
+        if !self.cursor.ahead.is_empty() {
+            self.cursor.ahead.leave(REDISTRIBUTOR);
+        }
+        if let Some(running) = &mut self.redistributor
+            && (demands.iter()).all(|new| running.demands.iter().any(|old| old.covers(new)))
+        {
+            running.demands = demands;
+            return;
+        }
+        // As a no-local consumer it counts as one with a filter.
+        let scanner = Consumer::new(SessionId(0), None, true, 0, Credit::messages(0));
+        self.redistributor = Some(Box::new(Redistributor { scanner, demands }));
+        self.scanning.insert(REDISTRIBUTOR);
+    }
+
+    /// Ends redistribution. Returns whether it had started.
+    pub(crate) fn stop_redistribution(&mut self) -> bool {
+        if self.redistributor.take().is_none() {
+            return false;
+        }
+        self.scanning.remove(&REDISTRIBUTOR);
+        if !self.cursor.ahead.is_empty() {
+            self.cursor.ahead.leave(REDISTRIBUTOR);
+        }
+        true
+    }
+
+    /// The number of selectors that the redistributor may test one message against.
+    pub(crate) fn redistribution_cost(&self) -> usize {
+        let demands = self.redistributor.iter().flat_map(|it| &it.demands);
+        self.consumers.len() + demands.map(Demand::cost).sum::<usize>()
+    }
+
+    /// The next message to redistribute, which stays the next one until it leaves. Each message examined takes one from `budget`.
+    pub(crate) fn next_to_redistribute(&mut self, budget: &mut usize) -> Option<MessageId> {
+        while *budget > 0 {
+            let id = self.next_for(REDISTRIBUTOR, budget)?;
+            *budget = budget.saturating_sub(1);
+            let message = &self.entries.get(id)?.message;
+            if self.is_unwanted_here(message) {
+                return Some(id);
+            }
+            // It was offered before the consumers changed.
+            let rank = 9 - message.priority.min(9);
+            self.scanner_mut(REDISTRIBUTOR)?.returned.remove(&(rank, id));
+        }
+        None
+    }
+
+    /// Whether a message belongs on another node. Only selectors count, because other nodes know nothing else about a consumer
+    /// and would send the message back. As in Artemis, a message of a group stays.
+    fn is_unwanted_here(&self, message: &Message) -> bool {
+        let mut demands = self.redistributor.iter().flat_map(|it| &it.demands);
+        let mut selectors = self.consumers.values().map(|it| it.selector.as_ref());
+        group_of(message).is_none()
+            && demands.any(|demand| demand.includes(message))
+            && !selectors.any(|selector| selector.is_none_or(|it| it.matches(message)))
+    }
+
+    /// The consumer or the redistributor with this key.
+    pub(super) fn scanner(&self, key: ConsumerKey) -> Option<&Consumer> {
+        match self.consumers.get(&key) {
+            Some(consumer) => Some(consumer),
+            None if key == REDISTRIBUTOR => Some(&self.redistributor.as_ref()?.scanner),
+            None => None,
+        }
+    }
+
+    pub(super) fn scanner_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
+        match self.consumers.get_mut(&key) {
+            Some(consumer) => Some(consumer),
+            None if key == REDISTRIBUTOR => Some(&mut self.redistributor.as_mut()?.scanner),
+            None => None,
+        }
+    }
+
+    /// Whether [`Queue::scanner`] of this key accepts a message that `origin` sent.
+    pub(super) fn is_taken_by(
+        &self,
+        (key, scanner): (ConsumerKey, &Consumer),
+        message: &Message,
+        origin: ConnectionId,
+    ) -> bool {
+        match key == REDISTRIBUTOR {
+            true => self.is_unwanted_here(message),
+            false => scanner.takes(message, origin, key.0),
+        }
+    }
+
+    /// The keys of the consumers that can take a delivery, and of the redistributor if it is at work.
+    pub(super) fn receivers(&self) -> impl Iterator<Item = ConsumerKey> {
+        let available = self.available.values().flatten().copied();
+        let served = available.filter(|key| self.is_served(key));
+        served.chain(self.is_redistributing().then_some(REDISTRIBUTOR))
+    }
+}
