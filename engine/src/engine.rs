@@ -40,6 +40,7 @@ use crate::paging::Depager;
 use crate::paging::store::make_visible;
 use crate::queue::Queue;
 use crate::routing::Router;
+use crate::routing::cluster::grouping_handler::start_grouping;
 use crate::routing::cluster::members::restore_members;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
@@ -175,6 +176,7 @@ impl Engine {
         self.router.delete_temporary_addresses(turn);
         self.router.cx.settings = self.router.cx.state.settings();
         restore_members(&mut self.router, turn);
+        start_grouping(&mut self.router, turn);
         self.router.deploy_all(turn);
         self.transactions
             .large_commits
@@ -200,7 +202,11 @@ impl Engine {
     fn execute(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         let before = self.router.cx.state.work.done();
         self.router.cx.spend(1);
-        self.dispatch_command(from, command, turn);
+        if self.router.cx.settings.cluster.grouping.is_none() {
+            self.dispatch_command(from, command, turn);
+        } else if let Some(command) = self.await_group(from, command, turn) {
+            self.dispatch_command(from, command, turn);
+        }
         let work = &self.router.cx.state.work;
         let excess = (work.done() - before).saturating_sub(work.budget());
         if excess > 0 {

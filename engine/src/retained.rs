@@ -52,6 +52,11 @@ impl Retained {
         self.by_id.values()
     }
 
+    /// The retained message with the next higher id.
+    pub(crate) fn next_after(&self, id: MessageId) -> Option<&Arc<Message>> {
+        Some(self.by_id.after(id).next()?.1)
+    }
+
     /// Their number and memory.
     pub fn memory(&self) -> Ledger {
         self.memory

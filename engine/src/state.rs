@@ -4,6 +4,7 @@
 
 mod arriving;
 pub(crate) mod bridge_id_cache;
+pub(crate) mod cluster_entries;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
@@ -43,6 +44,7 @@ use crate::storage::record::{
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
 use bridge_id_cache::is_bridge_cache;
+use cluster_entries::ClusterEntries;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;
 use prepared::PreparedBranches;
@@ -90,6 +92,8 @@ pub struct State {
     pub prepared: PreparedBranches,
     /// The bindings of other nodes that must be known right after a start.
     pub(crate) remote_bindings: StoredBindings,
+    /// The queues of message groups, and the deleted retained messages.
+    pub(crate) cluster_entries: ClusterEntries,
     /// The progress of the last merge.
     pub merged: Option<MergedRecord>,
     /// The memory of all messages, once `counting` is set.
@@ -131,6 +135,7 @@ impl State {
             client_sessions: ClientSessions::default(),
             prepared: PreparedBranches::default(),
             remote_bindings: StoredBindings::default(),
+            cluster_entries: ClusterEntries::default(),
             merged: None,
             memory: Ledger::default(),
             from_pages: Ledger::default(),
@@ -250,7 +255,7 @@ impl State {
             Record::PreparedEnded(id) => self.apply_prepared_ended(*id, live),
             Record::Setting(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
-                self.apply_setting(record);
+                self.apply_setting(record, live);
             }
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
             Record::Merged(record) => self.merged = Some(*record),
@@ -500,7 +505,11 @@ impl State {
             }
             Key::Prepared(id) => Record::Prepared(self.prepared_record(*id)?),
             Key::PreparedSend(id) => Record::PreparedSend(self.prepared_send_record(*id)?),
-            Key::Setting(id) => Record::Setting(self.made.record(*id)?),
+            Key::Setting(id) => Record::Setting(
+                self.made
+                    .record(*id)
+                    .or_else(|| self.cluster_entries.record(*id))?,
+            ),
             Key::Merged => Record::Merged(self.merged?),
         })
     }

@@ -98,6 +98,12 @@ impl RemoteConsumers {
         self.unfiltered > 0 || self.filtered.values().any(|(it, _)| it.matches(message))
     }
 
+    /// The different selectors; `None` if a consumer has none.
+    pub fn parsed_selectors(&self) -> Option<Vec<Selector>> {
+        let selectors = self.filtered.values().map(|(it, _)| it.clone());
+        (self.unfiltered == 0).then(|| selectors.collect())
+    }
+
     /// The selector of each consumer; empty for none.
     pub fn selectors(&self) -> impl Iterator<Item = Arc<str>> {
         let filtered = self.filtered.iter();

@@ -5,8 +5,11 @@
 
 pub(crate) mod binding;
 pub(crate) mod feed;
+pub(crate) mod grouping;
 pub(crate) mod member;
+pub(crate) mod mqtt;
 pub(crate) mod notification;
+pub(crate) mod redistribution;
 pub(crate) mod registry;
 
 use std::collections::BTreeMap;
@@ -19,7 +22,10 @@ use hind_model::message::Message;
 use crate::storage::Level;
 use binding::RemoteBinding;
 use feed::Feeds;
+use grouping::Grouping;
 use member::{Member, MemberId};
+use mqtt::SharedMqtt;
+use redistribution::Redistribution;
 use registry::RemoteBindings;
 
 /// The members, their bindings, and their subscriptions to this node's bindings.
@@ -28,6 +34,9 @@ pub(crate) struct Cluster {
     pub members: BTreeMap<MemberId, Member>,
     pub bindings: RemoteBindings,
     pub feeds: Feeds,
+    pub redistribution: Redistribution,
+    pub grouping: Grouping,
+    pub mqtt: SharedMqtt,
     /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
     pub outbox: Vec<(Arc<str>, Arc<Message>)>,
     /// The pass over all remote bindings that is in progress.
@@ -51,6 +60,9 @@ impl Cluster {
             members: BTreeMap::new(),
             bindings: RemoteBindings::new(syntax),
             feeds: Feeds::default(),
+            redistribution: Redistribution::default(),
+            grouping: Grouping::default(),
+            mqtt: SharedMqtt::default(),
             outbox: Vec::new(),
             sweep: None,
             is_peer_at_level_1: false,

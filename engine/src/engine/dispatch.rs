@@ -16,6 +16,7 @@ use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
+use crate::routing::cluster::redistribute::redistribute;
 use crate::routing::plugin_events::report_delivery;
 use crate::state::State;
 use crate::turn::Turn;
@@ -93,7 +94,7 @@ fn dispatch_from(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
     let Some(queue) = queues.get_mut(id) else {
         return;
     };
-    let before = turn.events.len();
+    let (before, has_redistributor) = (turn.events.len(), queue.has_redistributor());
     let dispatched = queue.dispatch(turn.now.wall, limits, client_sessions, turn.events);
     cx.state.work.spend_each(1 + dispatched.examined);
     if cx.settings.audit.message {
@@ -120,6 +121,9 @@ fn dispatch_from(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
     }
     for (to, message) in reported.into_iter().flatten() {
         report_delivery(router, id, to, &message, turn);
+    }
+    if has_redistributor {
+        redistribute(router, id, turn);
     }
 }
 

@@ -6,8 +6,11 @@ use hind_model::time::{Instant, Now};
 use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
+use crate::routing::cluster::grouping_handler::{expire_groups, grouping_deadline};
 use crate::routing::cluster::inbound::continue_sweep;
+use crate::routing::cluster::mqtt::{has_mqtt_to_share, share_mqtt};
 use crate::routing::cluster::outbound::{can_list, continue_lists};
+use crate::routing::cluster::redistribute::{has_reviews, review_queues};
 use crate::transaction::end::continue_settlements;
 use crate::turn::Turn;
 
@@ -98,6 +101,18 @@ const JOBS: &[Job] = &[
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.bridges.deadline(),
         run: |engine, turn| engine.bridges.expire(&mut engine.router, turn),
+    },
+    // The timeouts of the grouping handler.
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, now| grouping_deadline(&engine.router, now),
+        run: |engine, turn| expire_groups(&mut engine.router, turn),
+    },
+    // `redistribution-delay`
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, _| engine.router.cluster.redistribution.deadline(),
+        run: |engine, turn| review_queues(&mut engine.router, turn),
     },
     // Settlements and rollbacks of many messages.
     Job {
@@ -198,6 +213,18 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|engine| engine.router.cluster.sweep.is_some()),
         deadline: |engine, now| at_once(engine.router.cluster.sweep.is_some(), now),
         run: |engine, turn| continue_sweep(&mut engine.router, turn),
+    },
+    // Queues whose redistribution may start, change or continue.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| has_reviews(&engine.router)),
+        deadline: |engine, now| at_once(has_reviews(&engine.router), now),
+        run: |engine, turn| review_queues(&mut engine.router, turn),
+    },
+    // MQTT client ids and retained messages for cluster members.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| has_mqtt_to_share(&engine.router)),
+        deadline: |engine, now| at_once(has_mqtt_to_share(&engine.router), now),
+        run: |engine, turn| share_mqtt(&mut engine.router, turn),
     },
     // Notifications of denied permissions.
     Job {

@@ -4,16 +4,18 @@
 use std::sync::Arc;
 
 use hind_model::address::settings::DiskFullPolicy;
-use hind_model::command::Send;
+use hind_model::command::{Command, Send};
 use hind_model::event::{Block, Event, Refusal};
 use hind_model::id::{ConnectionId, SessionId};
-use hind_model::terminus::Tag;
+use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::management::{Close, Executed};
+use crate::routing::cluster::groups::{Admission, await_decision};
+use crate::routing::cluster::mqtt::{apply_shared_mqtt, is_shared_mqtt};
 use crate::routing::fan_out::wide_reach;
 use crate::routing::{Router, forwarded};
 use crate::turn::{Turn, Unit};
@@ -33,6 +35,35 @@ impl Engine {
                 .begin_matching(from, session, send, queues, turn.now.wall),
             None => self.send_now(from, session, send, turn),
         }
+    }
+
+    /// Returns a command, unless it is a send that waits for the grouping handler or was refused for want of its decision.
+    pub(super) fn await_group(
+        &mut self,
+        from: ConnectionId,
+        command: Command,
+        turn: &mut Turn<'_>,
+    ) -> Option<Command> {
+        let (session, send) = match &command {
+            Command::Send(session, send) => (*session, send),
+            Command::Terminus(_, TerminusCommand::Send(session, _, send)) => (*session, &**send),
+            _ => return Some(command),
+        };
+        match await_decision(&mut self.router, from, session, send, turn) {
+            Admission::Proceed => return Some(command),
+            Admission::Wait => self.deferred.repeat(from, command),
+            Admission::Refuse(refusal) => {
+                let cx = &mut self.router.cx;
+                self.large.abort_upload_of(cx, from, send, turn);
+                if let Some(transaction) = send.transaction {
+                    self.transactions
+                        .fail_transaction(cx, from, transaction, refusal.clone());
+                }
+                cx.log_refused(from, session, &refusal, turn);
+                cx.answer(from, send.ticket, Err(refusal), turn);
+            }
+        }
+        None
     }
 
     /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
@@ -134,6 +165,10 @@ impl Engine {
                 // The upload was dropped on arrival.
                 None => return Ok(()),
             }
+        }
+        if is_shared_mqtt(&self.router.cx, from, session, &send.message) {
+            apply_shared_mqtt(&mut self.router, from, &send.message, turn);
+            return Ok(());
         }
         let (router, transactions) = (&mut self.router, &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {

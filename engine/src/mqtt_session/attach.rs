@@ -38,6 +38,7 @@ use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
+use crate::routing::cluster::client_ids::claim_client_id;
 use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::turn::{Turn, Unit};
 
@@ -127,6 +128,7 @@ impl MqttSessions {
         let ticket = attach.ticket;
         match try_attach(router, from, session, attach, turn) {
             Ok(attached) => {
+                claim_client_id(router, from, turn);
                 let event = Event::Attached(ticket, Box::new(attached));
                 router.cx.send_event(from, event, turn);
             }

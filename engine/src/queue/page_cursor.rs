@@ -209,7 +209,9 @@ impl Queue {
 
     /// The consumers with a filter that can take a delivery and may search further, with their search positions.
     fn searching(&self, window: Window) -> Vec<(ConsumerKey, Place)> {
-        let available = self.receivers().filter_map(|key| Some((key, self.scanner(key)?)));
+        let available = self
+            .receivers()
+            .filter_map(|key| Some((key, self.scanner(key)?)));
         let searching =
             available.filter(|(key, of)| !of.takes_all() && self.may_search(*key, window));
         searching.map(|(key, of)| (key, of.searched)).collect()

@@ -5,16 +5,19 @@
 //! not among [`Queue::consumers`]: management, limits and auto-deletion do not see it.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::command::Credit;
-use hind_model::id::{ConnectionId, ConsumerId, MessageId, SessionId};
+use hind_model::id::{ConnectionId, ConsumerId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
+use smallvec::SmallVec;
 
-use super::Queue;
 use super::consumer::Consumer;
 use super::group::group_of;
 use super::pause::Pauses;
+use super::{Queue, WithPublisher};
 use crate::consumer_key::ConsumerKey;
 
 /// The redistributor's key among the scanning consumers. No connection has this id.
@@ -23,6 +26,10 @@ pub(super) const REDISTRIBUTOR: ConsumerKey = (ConnectionId(u64::MAX - 1), Consu
 /// The messages that the consumers of one remote queue would receive.
 #[derive(Clone, Debug)]
 pub(crate) struct Demand {
+    /// The id of its remote binding.
+    pub binding: QueueId,
+    /// Its name.
+    pub queue: Arc<str>,
     /// The filter of the remote queue.
     pub filter: Option<Selector>,
     /// The selectors of its consumers; `None` if one of them takes every message.
@@ -30,15 +37,19 @@ pub(crate) struct Demand {
 }
 
 impl Demand {
+    /// A message that was sent to an FQQN stays with queues of that name.
     fn includes(&self, message: &Message) -> bool {
+        let (named, publisher) = (split_fqqn(&message.address).1, || None);
+        let passes = |filter: &Selector| filter.matches(&WithPublisher { message, publisher });
         let selects = |selector: &Selector| selector.matches(message);
-        self.filter.as_ref().is_none_or(selects)
+        named.is_none_or(|name| *name == *self.queue)
+            && self.filter.as_ref().is_none_or(passes)
             && (self.selectors.as_ref()).is_none_or(|all| all.iter().any(selects))
     }
 
     /// Whether the texts of the selectors show that `other` includes no further message.
     fn covers(&self, other: &Self) -> bool {
-        let has_selectors = match (&self.selectors, &other.selectors) {
+        let has_selectors = || match (&self.selectors, &other.selectors) {
             (None, _) => true,
             (Some(_), None) => false,
             (Some(own), Some(others)) => {
@@ -46,7 +57,9 @@ impl Demand {
                 others.iter().all(|it| own.contains(it.text()))
             }
         };
-        has_selectors && (self.filter.is_none() || self.filter == other.filter)
+        self.queue == other.queue
+            && (self.filter.is_none() || self.filter == other.filter)
+            && has_selectors()
     }
 
     /// The number of selectors that a message may be tested against.
@@ -61,6 +74,8 @@ pub(super) struct Redistributor {
     /// Holds the scan and search positions. It never gets a delivery.
     scanner: Consumer,
     demands: Vec<Demand>,
+    /// The round-robin position among `demands`.
+    next: usize,
 }
 
 impl Queue {
@@ -99,20 +114,23 @@ impl Queue {
         }
         // As a no-local consumer it counts as one with a filter.
         let scanner = Consumer::new(SessionId(0), None, true, 0, Credit::messages(0));
-        self.redistributor = Some(Box::new(Redistributor { scanner, demands }));
+        self.redistributor = Some(Box::new(Redistributor {
+            scanner,
+            demands,
+            next: 0,
+        }));
         self.scanning.insert(REDISTRIBUTOR);
     }
 
-    /// Ends redistribution. Returns whether it had started.
-    pub(crate) fn stop_redistribution(&mut self) -> bool {
+    /// Ends redistribution, if it has started.
+    pub(crate) fn stop_redistribution(&mut self) {
         if self.redistributor.take().is_none() {
-            return false;
+            return;
         }
         self.scanning.remove(&REDISTRIBUTOR);
         if !self.cursor.ahead.is_empty() {
             self.cursor.ahead.leave(REDISTRIBUTOR);
         }
-        true
     }
 
     /// The number of selectors that the redistributor may test one message against.
@@ -132,9 +150,24 @@ impl Queue {
             }
             // It was offered before the consumers changed.
             let rank = 9 - message.priority.min(9);
-            self.scanner_mut(REDISTRIBUTOR)?.returned.remove(&(rank, id));
+            self.scanner_mut(REDISTRIBUTOR)?
+                .returned
+                .remove(&(rank, id));
         }
         None
+    }
+
+    /// The remote bindings with a consumer for the message. Each call begins with the one after the previous call's first.
+    pub(crate) fn bindings_that_want(&mut self, message: &Message) -> SmallVec<[QueueId; 8]> {
+        let Some(Redistributor { demands, next, .. }) = self.redistributor.as_deref_mut() else {
+            return SmallVec::new();
+        };
+        let in_turn = (*next..*next + demands.len()).map(|index| index % demands.len());
+        let mut wanting = in_turn
+            .filter(|index| demands[*index].includes(message))
+            .peekable();
+        *next = wanting.peek().map_or(0, |first| first + 1);
+        wanting.map(|index| demands[index].binding).collect()
     }
 
     /// Whether a message belongs on another node. Only selectors count, because other nodes know nothing else about a consumer

@@ -11,7 +11,9 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
+use super::cluster::grouping_handler::note_deleted_local_queue;
 use super::cluster::outbound::{announce_queue, announce_removal, announcement_of};
+use super::cluster::redistribute::note_local_change;
 use super::cluster::remote_address::{adopt_address, remote_temporary};
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
@@ -307,6 +309,7 @@ impl Router {
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
         announce_queue(self, id, BINDING_ADDED, turn);
+        note_local_change(self, id, false);
         self.advise_of_queue(from, id, false, turn);
         id
     }
@@ -342,6 +345,7 @@ impl Router {
         self.notify_of_binding(id, false, turn);
         self.advise_of_queue(from, id, true, turn);
         let announced = announcement_of(self, id);
+        note_deleted_local_queue(self, id);
         if durable {
             self.cx
                 .commit(from, &[Record::QueueRemoved(id)], true, turn);

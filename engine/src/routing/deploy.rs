@@ -13,6 +13,7 @@ use super::Router;
 use super::auto_delete::ScanPosition;
 use super::bindings::NewQueue;
 use super::cluster::outbound::announce_update;
+use super::cluster::redistribute::note_new_settings;
 use super::plugin_events::report_address;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
@@ -87,6 +88,7 @@ impl Router {
     pub(crate) fn apply_to_addresses(&mut self, from: Option<ConnectionId>, turn: &mut Turn<'_>) {
         self.cx.begin_job(from);
         self.deployment.waiting.extend(from);
+        note_new_settings(self);
         self.deployment.step = Some(Step::Retroactive(AddressId(0)));
         self.continue_deployment(turn);
     }

@@ -56,6 +56,7 @@ use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
 use cluster::balance::{Sent, balance};
 use cluster::forward::{Forwards, named_forwards, route_forwards};
+use cluster::groups::{is_grouped, route_group};
 use deploy::Deployment;
 use divert::Diverted;
 use fan_out::{FanOuts, is_wide};
@@ -291,7 +292,8 @@ impl Router {
             (false, Some(_)) => Chosen::default(),
             (false, None) => self.choose(&message, target, routing, from, overflows, matches),
         };
-        if !self.cluster.bindings.is_empty() && !diverted.exclusive {
+        let has_group = is_grouped(self, &message);
+        if (has_group || !self.cluster.bindings.is_empty()) && !diverted.exclusive {
             let sent = Sent {
                 message: &message,
                 target,
@@ -302,6 +304,7 @@ impl Router {
             let forwards = match (&named, purpose) {
                 (Some(named), _) => named_forwards(self, &message, named),
                 (None, Purpose::Placement) => Forwards::default(),
+                (None, _) if has_group => route_group(self, sent, &mut chosen, turn),
                 (None, _) => balance(self, sent, &mut chosen),
             };
             route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);

@@ -8,6 +8,7 @@ use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::cluster::outbound::{announce_consumer, cluster_name, routing_name, selector_of};
+use super::cluster::redistribute::note_local_change;
 use super::{Router, Target};
 use crate::audit::AuditLogger;
 use crate::cluster::notification::{CONSUMER_CLOSED, CONSUMER_CREATED, TYPE};
@@ -54,6 +55,7 @@ impl Router {
         consumer: Option<&Consumer>,
         turn: &mut Turn<'_>,
     ) {
+        note_local_change(self, queue, consumer.is_some());
         let to = self.cx.notification_address();
         let is_wanted = to.is_some() || !self.cluster.feeds.is_empty();
         let Some(queue) = self.cx.state.queues.get(queue).filter(|_| is_wanted) else {

@@ -8,6 +8,7 @@ use hind_model::event::Refusal;
 use hind_model::message::Message;
 
 use super::Router;
+use super::cluster::retained::{remember_expiry, supersede};
 use crate::storage::record::{MessageRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -30,13 +31,20 @@ impl Router {
 
     /// Adds to `unit` the record that makes a message the retained message of its address or, if its body is empty, removes
     /// the current one. `message` is the original, with the id and expiration that routing gave it.
-    pub(crate) fn retain(&self, message: Arc<Message>, unit: &mut Unit) {
-        let address = split_fqqn(&message.address).0;
-        if self.cx.settings.wildcard.is_wildcard(address) {
+    pub(crate) fn retain(&self, mut message: Arc<Message>, unit: &mut Unit) {
+        if self
+            .cx
+            .settings
+            .wildcard
+            .is_wildcard(split_fqqn(&message.address).0)
+        {
             return;
         }
+        if !self.cluster.members.is_empty() {
+            supersede(&self.cx.state, &mut message, unit);
+        }
         if message.body.is_empty() {
-            let before = self.cx.state.retained.of(address);
+            let before = self.cx.state.retained.of(split_fqqn(&message.address).0);
             unit.extend(before.map(|before| Record::RetainedRemoved(before.id)));
             return;
         }
@@ -50,12 +58,13 @@ impl Router {
     pub(crate) fn expire_retained(&mut self, turn: &mut Turn<'_>) -> bool {
         let retained = &self.cx.state.retained;
         let expired = retained.expired(turn.now.wall, EXPIRY_PORTION);
-        let unit: Unit = expired
-            .iter()
-            .copied()
-            .map(Record::RetainedRemoved)
-            .collect();
-        self.cx.commit(None, &unit, false, turn);
-        unit.len() == EXPIRY_PORTION
+        for id in &expired {
+            let mut unit = Unit::from_iter([Record::RetainedRemoved(*id)]);
+            if !self.cluster.members.is_empty() {
+                remember_expiry(&mut self.cx, *id, &mut unit, turn);
+            }
+            self.cx.commit(None, &unit, false, turn);
+        }
+        expired.len() == EXPIRY_PORTION
     }
 }

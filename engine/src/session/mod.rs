@@ -21,6 +21,7 @@ use hind_model::id::{
 };
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
+use hind_model::time::Instant;
 
 use crate::settings::Settings;
 use crate::state::bridge_id_cache::Stream;
@@ -57,6 +58,10 @@ pub struct Client {
     pub(crate) has_branches: bool,
     /// Whether it has ended, and is being closed over several turns.
     pub(crate) is_closing: bool,
+    /// When it got its MQTT session, ms since 1970; later than all connections that other nodes had reported by then.
+    pub(crate) attached_at: u64,
+    /// Until when its next send may wait for the grouping handler.
+    pub(crate) group_deadline: Option<Instant>,
     /// Whether it has ever had a no-local consumer.
     pub no_local: bool,
     /// The position of its latest record. Its next reply waits until that is durable.

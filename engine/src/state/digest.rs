@@ -89,6 +89,10 @@ impl State {
         for (id, properties) in self.remote_bindings.iter() {
             (id, properties.encoded()).hash(&mut digest.0);
         }
+        let entries = &self.cluster_entries;
+        for entry in entries.groups.after(0).chain(entries.deletions.after(0)) {
+            (entry.id, &entry.key, entry.time, &entry.value).hash(&mut digest.0);
+        }
         for message in self.retained.iter() {
             digest.add(format_args!("{message:?}"));
         }

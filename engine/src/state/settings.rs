@@ -9,6 +9,7 @@ use hind_model::id::{AddressId, SettingId};
 use hind_model::settings::matches::MatchSet;
 
 use super::State;
+use super::cluster_entries::Entry;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{Settings, address_json, security_json};
@@ -42,8 +43,11 @@ impl MergedSettings {
 }
 
 impl State {
-    /// Adds or replaces a run-time setting.
-    pub(crate) fn apply_setting(&mut self, record: &SettingRecord) {
+    /// Adds or replaces a run-time setting, or a cluster entry.
+    pub(crate) fn apply_setting(&mut self, record: &SettingRecord, live: &mut Liveness) {
+        if let Some(entry) = Entry::read(record) {
+            return self.cluster_entries.put(entry, live);
+        }
         self.made.0.insert(record.id, record.clone());
         self.put_override(record.kind, &record.name, Some(&record.text));
     }
@@ -53,6 +57,7 @@ impl State {
         if let Some(record) = self.made.0.remove(&id) {
             self.put_override(record.kind, &record.name, None);
         }
+        self.cluster_entries.remove(id);
         live.dead(Key::Setting(id));
     }
 

@@ -243,28 +243,6 @@ pub(crate) fn redistribution_targets<'a>(
     })
 }
 
-/// The next of the [`redistribution_targets`] that has a consumer for the message, round-robin. A message that was sent to
-/// an FQQN stays with queues of that name. [`route_to_binding`](super::forward::route_to_binding) makes the copy.
-pub(crate) fn redistribution_target(
-    router: &Router,
-    queue: &Queue,
-    message: &Message,
-) -> Option<QueueId> {
-    let named = hind_model::address::name::split_fqqn(&message.address).1;
-    let publisher = || None;
-    let fields = WithPublisher { message, publisher };
-    let targets = redistribution_targets(router, queue).filter(|binding| {
-        named.is_none_or(|name| name == binding.announced.queue_name())
-            && binding.filter.as_ref().is_none_or(|it| it.matches(&fields))
-            && binding.consumers.take(message)
-    });
-    let targets: SmallVec<[QueueId; 8]> = targets.map(|it| it.id).collect();
-    let next = &namesakes_of(router, queue)?.next;
-    let index = next.get().checked_rem(targets.len())?;
-    next.set(index + 1);
-    Some(targets[index])
-}
-
 fn namesakes_of<'a>(router: &'a Router, queue: &Queue) -> Option<&'a Namesakes> {
     let name: &Arc<str> = routing_name(queue);
     router.cluster.bindings.namesakes(&queue.address, name)

@@ -7,7 +7,12 @@ use hind_model::id::QueueId;
 use hind_model::message::Properties;
 use hind_model::selector::Selector;
 
+use super::client_ids::{SESSION_CREATED, handle_session};
+use super::grouping_handler::{
+    PROPOSAL, PROPOSAL_RESPONSE, UNPROPOSAL, handle_proposal, note_deleted_queue,
+};
 use super::outbound::{is_announced, pass_on, pass_on_path_change};
+use super::redistribute::note_remote_change;
 use super::remote_address::{binding_appeared, binding_vanished};
 use super::stored::store_binding;
 use crate::cluster::binding::{RemoteBinding, RemoteConsumers};
@@ -60,7 +65,15 @@ fn apply(
     let name = properties.text(CLUSTER_NAME);
     let known = name.and_then(|name| router.cluster.bindings.find(member, name));
     let filter = properties.text(FILTER).unwrap_or_default();
-    match (kind, known.map(|it| it.id)) {
+    let known = known.map(|it| it.id);
+    if let Some(id) = known {
+        note_remote_change(router, id);
+    }
+    match (kind, known) {
+        (PROPOSAL | PROPOSAL_RESPONSE | UNPROPOSAL, _) => {
+            handle_proposal(router, member, kind, properties, turn);
+        }
+        (SESSION_CREATED, _) => handle_session(router, member, properties, turn),
         (BINDING_ADDED, known) => {
             if let Some(announced) = Announcement::read(properties) {
                 binding_added(router, member, known, announced, turn);
@@ -203,6 +216,7 @@ fn update_binding(router: &mut Router, id: QueueId, new: Announcement, turn: &mu
 }
 
 fn remove_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    note_remote_change(router, id);
     let bindings = &mut router.cluster.bindings;
     let name = bindings.get(id).map(|it| &it.announced.cluster_name);
     let former = name.and_then(|name| bindings.nearest(name));
@@ -217,6 +231,10 @@ fn remove_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
     store_binding(router, id, false, turn);
     pass_on_path_change(router, &binding.announced.cluster_name, former, turn);
     binding_vanished(router, &binding.announced, turn);
+    let name = &binding.announced.cluster_name;
+    if router.cluster.bindings.nearest(name).is_none() {
+        note_deleted_queue(router, name);
+    }
 }
 
 fn add_consumer(router: &mut Router, id: QueueId, selector: &str, turn: &mut Turn<'_>) {

@@ -8,6 +8,8 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 
+use super::mqtt::note_link;
+use super::retained::resend_retained;
 use super::stored::restore_bindings;
 use crate::cluster::member::{Member, MemberId};
 use crate::routing::Router;
@@ -59,15 +61,18 @@ impl Router {
             true => member.is_hind = is_hind,
             false => member.is_listening = false,
         }
+        id.into_iter().for_each(|id| note_link(self, id));
     }
 
     /// Removes a member that has left for good. Nothing is routed to it any more. Its store-and-forward queue is deleted if
     /// it is empty.
     pub(crate) fn remove_member(&mut self, connection: usize, node_id: &str, turn: &mut Turn<'_>) {
         let id = self.cluster.find_member(connection, node_id);
+        self.set_member_connected(connection, node_id, false, false, turn);
         let Some(member) = id.and_then(|id| self.cluster.members.remove(&id)) else {
             return;
         };
+        resend_retained(self);
         if member.bindings > 0 {
             self.cluster.begin_sweep(false);
         }

@@ -5,9 +5,15 @@
 //! The bridges call [`members`] and [`inbound`]. The router calls the rest, and skips all of it while there are no members.
 
 pub(crate) mod balance;
+pub(crate) mod client_ids;
 pub(crate) mod forward;
+pub(crate) mod grouping_handler;
+pub(crate) mod groups;
 pub(crate) mod inbound;
 pub(crate) mod members;
+pub(crate) mod mqtt;
 pub(crate) mod outbound;
+pub(crate) mod redistribute;
 pub(super) mod remote_address;
+pub(super) mod retained;
 mod stored;

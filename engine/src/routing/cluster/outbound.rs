@@ -16,6 +16,7 @@ use hind_model::id::{MessageId, QueueId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use smallvec::SmallVec;
 
+use super::redistribute::note_local_change;
 use crate::cluster::feed::{Feed, ListPosition};
 use crate::cluster::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CONSUMER_CREATED, Lifetime,
@@ -93,6 +94,7 @@ pub(crate) fn announcement_of(router: &Router, id: QueueId) -> Option<Announceme
 
 /// Tells the members that the filter, routing type or durability of a local queue may have changed.
 pub(crate) fn announce_update(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    note_local_change(router, id, false);
     announce_queue(router, id, BINDING_UPDATED, turn);
 }
 

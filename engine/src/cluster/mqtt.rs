@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//! How far each Hind member has been told of this node's MQTT connections and retained messages.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use hind_model::id::{ConnectionId, MessageId};
+
+use super::member::MemberId;
+
+/// The address of the messages that Hind members exchange about MQTT. No queue is bound to it.
+pub(crate) const ADDRESS: &str = "$.hind.internal.mqtt";
+
+/// The MQTT state that is shared with the connected Hind members.
+#[derive(Debug, Default)]
+pub(crate) struct SharedMqtt {
+    pub peers: BTreeMap<MemberId, Peer>,
+    /// The connections that have got their session in this turn.
+    pub attached: Vec<ConnectionId>,
+    /// The latest time of connection that a member has reported, ms since 1970.
+    pub latest_claim: u64,
+}
+
+/// One link to a Hind member. Each link begins with everything that this node knows.
+#[derive(Debug)]
+pub(crate) struct Peer {
+    /// The connections after this one are still to be reported.
+    pub clients_after: Option<ConnectionId>,
+    /// The retained messages and deletions after this id are still to be sent.
+    pub retained_after: u64,
+    /// The last id from before the link. Of the later changes, those that came from other nodes are not passed on.
+    pub linked_at: u64,
+    /// The messages that may still be on the member's store-and-forward queue, oldest first.
+    pub unconfirmed: VecDeque<MessageId>,
+}

@@ -1,0 +1,364 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Agrees with the other nodes on the queue of each message group (manual, chapter Message Grouping, Clustered Grouping).
+//!
+//! A `REMOTE` handler sends a `PROPOSAL`. The one `LOCAL` handler accepts the first for each key, stores it, and answers every
+//! proposal with a `PROPOSAL_RESPONSE` to all members. An `UNPROPOSAL` withdraws a decision.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::id::{QueueId, SettingId};
+use hind_model::message::{Properties, PropertiesBuilder, Value};
+use hind_model::time::{Instant, Now};
+
+use super::outbound::{cluster_name, notify_members, routing_name};
+use crate::cluster::grouping::Assignment;
+use crate::cluster::member::MemberId;
+use crate::cluster::notification::{ADDRESS, DISTANCE};
+use crate::routing::Router;
+use crate::state::cluster_entries::{Entry, Table};
+use crate::storage::record::Record;
+use crate::turn::Turn;
+
+pub(super) const PROPOSAL: &str = "PROPOSAL";
+pub(super) const PROPOSAL_RESPONSE: &str = "PROPOSAL_RESPONSE";
+pub(super) const UNPROPOSAL: &str = "UNPROPOSAL";
+const KEY: &str = "_JBM_ProposalGroupId";
+const PROPOSED: &str = "_JBM_ProposalValue";
+const ALTERNATIVE: &str = "_JBM_ProposalAltValue";
+
+/// The memory of all assignments, in bytes. Beyond it, those that have been unused for longest are withdrawn.
+const BYTES_MAX: usize = 64 << 20;
+/// How often an unanswered proposal is repeated. A link that is down loses it or its response.
+pub(super) const REPEAT: Duration = Duration::from_millis(500);
+/// The [work](crate::work) of adding or removing an assignment.
+const ASSIGNMENT: u64 = 8;
+
+/// The content of one of the three notifications.
+#[derive(Clone, Copy)]
+struct Proposal<'a> {
+    key: &'a str,
+    /// A cluster name.
+    queue: &'a str,
+    /// In a response: the queue that was decided, if it is another one.
+    alternative: Option<&'a str>,
+    distance: i64,
+}
+
+impl<'a> Proposal<'a> {
+    fn new(key: &'a str, queue: &'a str) -> Self {
+        Self {
+            key,
+            queue,
+            alternative: None,
+            distance: 0,
+        }
+    }
+
+    fn read(properties: &'a Properties) -> Option<Self> {
+        Some(Self {
+            key: properties.text(KEY)?,
+            queue: properties.text(PROPOSED)?,
+            alternative: properties.text(ALTERNATIVE),
+            distance: properties.get(DISTANCE)?.as_integer()?,
+        })
+    }
+
+    fn send(self, router: &mut Router, kind: &str, turn: &mut Turn<'_>) {
+        let mut feeds = router.cluster.feeds.iter();
+        let handler = router.cx.settings.cluster.grouping.as_ref();
+        let Some(handler) = handler.filter(|_| feeds.any(|it| self.distance < it.max_hops.into()))
+        else {
+            return;
+        };
+        let mut properties = PropertiesBuilder::default();
+        properties.push(KEY, Value::Text(self.key));
+        properties.push(PROPOSED, Value::Text(self.queue));
+        if let Some(alternative) = self.alternative {
+            properties.push(ALTERNATIVE, Value::Text(alternative));
+        }
+        properties.push("_AMQ_Binding_Type", Value::Int(0));
+        properties.push(ADDRESS, Value::Text(&handler.address));
+        let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
+        properties.push(DISTANCE, Value::Int(distance));
+        notify_members(router, kind, properties, turn);
+    }
+}
+
+/// Whether this node makes the decisions.
+pub(super) fn is_decider(router: &Router) -> bool {
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    handler.is_some_and(|it| it.is_local)
+}
+
+/// After recovery: restores the decisions of a `LOCAL` handler, and starts its reaper.
+pub(crate) fn start_grouping(router: &mut Router, turn: &mut Turn<'_>) {
+    let stored = router.cx.state.cluster_entries.groups.after(0);
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    let Some(handler) = handler.filter(|it| it.is_local) else {
+        // Another node may decide otherwise from now on.
+        let unit = Vec::from_iter(stored.map(|it| Record::SettingRemoved(it.id)));
+        return router.cx.commit(None, &unit, false, turn);
+    };
+    let grouping = &mut router.cluster.grouping;
+    for entry in stored {
+        let assignment = assignment(entry.value.clone(), Some(grouping.epoch), turn.now);
+        grouping.assignments.insert(entry.key.clone(), assignment);
+    }
+    let reaps = handler.group_timeout.is_some() && !handler.reaper_period.is_zero();
+    grouping.reaper_due = reaps.then(|| turn.now.monotonic.after(handler.reaper_period));
+}
+
+fn assignment(queue: Arc<str>, decided_in: Option<u64>, now: Now) -> Assignment {
+    Assignment {
+        queue,
+        decided_in,
+        announced: now.monotonic,
+        used: now.wall,
+    }
+}
+
+/// Handles a member's `PROPOSAL`, `PROPOSAL_RESPONSE` or `UNPROPOSAL`. A `REMOTE` handler passes it on as far as `max-hops` allows.
+pub(super) fn handle_proposal(
+    router: &mut Router,
+    member: MemberId,
+    kind: &str,
+    properties: &Properties,
+    turn: &mut Turn<'_>,
+) {
+    let has_handler = router.cx.settings.cluster.grouping.is_some();
+    let Some(proposal) = Proposal::read(properties).filter(|_| has_handler) else {
+        return;
+    };
+    let key = Arc::from(proposal.key);
+    let known = router.cluster.grouping.assignments.get(&key);
+    let known = known.map(|it| it.queue.clone());
+    match (kind, is_decider(router)) {
+        (PROPOSAL, true) => {
+            match known {
+                Some(_) => router
+                    .cluster
+                    .grouping
+                    .assignments
+                    .touch(&key, turn.now.wall),
+                None => propose(router, &key, proposal.queue.into(), turn),
+            }
+            let response = Proposal {
+                alternative: known.as_deref().filter(|it| *it != proposal.queue),
+                ..Proposal::new(proposal.key, proposal.queue)
+            };
+            // Like every notification, it waits until the journal is durable.
+            response.send(router, PROPOSAL_RESPONSE, turn);
+        }
+        (PROPOSAL_RESPONSE, false) => {
+            let queue = proposal.alternative.unwrap_or(proposal.queue);
+            learn_decision(router, member, &key, queue.into(), turn);
+        }
+        // A withdrawal that took a detour may be older than the current decision.
+        (UNPROPOSAL, _) if proposal.distance == 0 || known.as_deref() == Some(proposal.queue) => {
+            forget(router, &key, turn);
+        }
+        _ => {}
+    }
+    if !is_decider(router) {
+        let distance = proposal.distance.saturating_add(1);
+        Proposal {
+            distance,
+            ..proposal
+        }
+        .send(router, kind, turn);
+    }
+}
+
+fn learn_decision(
+    router: &mut Router,
+    member: MemberId,
+    key: &Arc<str>,
+    queue: Arc<str>,
+    turn: &mut Turn<'_>,
+) {
+    check_decider(router);
+    let cluster = &mut router.cluster;
+    let generation = cluster.members.get(&member).map_or(0, |it| it.generation);
+    cluster.grouping.decider = Some((member, generation, turn.now.monotonic));
+    let decided_in = Some(cluster.grouping.epoch);
+    insert(router, key, assignment(queue, decided_in, turn.now), turn);
+    while let Some(client) = router.cluster.grouping.waiting.pop_for(key) {
+        router.cx.end_job(Some(client), turn);
+    }
+}
+
+/// Makes all decisions mere proposals if the link to the decider is a new one.
+pub(super) fn check_decider(router: &mut Router) {
+    let (members, grouping) = (&router.cluster.members, &mut router.cluster.grouping);
+    if let Some((member, generation, _)) = &mut grouping.decider
+        && let Some(member) = members
+            .get(member)
+            .filter(|it| it.generation != *generation)
+    {
+        *generation = member.generation;
+        grouping.epoch += 1;
+    }
+}
+
+/// Assigns a group to a queue: for good on the deciding node, and on any other until the response arrives.
+pub(super) fn propose(router: &mut Router, key: &Arc<str>, queue: Arc<str>, turn: &mut Turn<'_>) {
+    let mut decided_in = None;
+    if is_decider(router) {
+        decided_in = Some(router.cluster.grouping.epoch);
+        let entry = Entry {
+            id: SettingId(router.cx.new_id(turn)),
+            table: Table::Groups,
+            key: key.clone(),
+            time: turn.now.wall,
+            value: queue.clone(),
+        };
+        router.cx.commit(None, &[entry.record()], true, turn);
+    } else {
+        Proposal::new(key, &queue).send(router, PROPOSAL, turn);
+    }
+    insert(router, key, assignment(queue, decided_in, turn.now), turn);
+}
+
+/// Records a use of an assignment. A `REMOTE` handler repeats a proposal that is unanswered, and one that its `group-timeout` has
+/// passed over, so that the decider sees the group in use.
+pub(super) fn use_assignment(router: &mut Router, key: &Arc<str>, turn: &mut Turn<'_>) {
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    let grouping = &mut router.cluster.grouping;
+    grouping.assignments.touch(key, turn.now.wall);
+    let Some((handler, known)) = handler
+        .filter(|it| !it.is_local)
+        .zip(grouping.assignments.get(key))
+    else {
+        return;
+    };
+    let period = match known.decided_in == Some(grouping.epoch) {
+        true => handler.group_timeout,
+        false => Some(REPEAT),
+    };
+    if period.is_some_and(|it| known.announced.after(it) <= turn.now.monotonic) {
+        let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
+        let queue = renewed.queue.clone();
+        grouping.assignments.insert(key.clone(), renewed);
+        Proposal::new(key, &queue).send(router, PROPOSAL, turn);
+    }
+}
+
+fn insert(router: &mut Router, key: &Arc<str>, assignment: Assignment, turn: &mut Turn<'_>) {
+    router.cx.spend(ASSIGNMENT);
+    while router.cluster.grouping.assignments.bytes() >= BYTES_MAX
+        && let Some((_, oldest)) = router.cluster.grouping.assignments.least_recently_used()
+    {
+        expire(router, &oldest, turn);
+    }
+    router
+        .cluster
+        .grouping
+        .assignments
+        .insert(key.clone(), assignment);
+}
+
+/// Withdraws an assignment on all nodes.
+pub(super) fn withdraw(router: &mut Router, key: &str, turn: &mut Turn<'_>) {
+    if let Some(queue) = forget(router, key, turn) {
+        Proposal::new(key, &queue).send(router, UNPROPOSAL, turn);
+    }
+}
+
+/// Ends an assignment that is no longer needed here. Only the decider ends it for the other nodes, too.
+fn expire(router: &mut Router, key: &str, turn: &mut Turn<'_>) {
+    match is_decider(router) {
+        true => withdraw(router, key, turn),
+        false => drop(forget(router, key, turn)),
+    }
+}
+
+/// Removes an assignment from this node, and returns its queue's cluster name.
+fn forget(router: &mut Router, key: &str, turn: &mut Turn<'_>) -> Option<Arc<str>> {
+    router.cx.spend(ASSIGNMENT);
+    let cx = &mut router.cx;
+    let stored = cx.state.cluster_entries.groups.get(key);
+    let removal = stored.map(|it| Record::SettingRemoved(it.id));
+    cx.commit(None, removal.as_slice(), true, turn);
+    let name = router.cluster.grouping.assignments.remove(key)?.queue;
+    let local = name
+        .strip_suffix(&*cx.node_id)
+        .and_then(|it| cx.state.queues.named(it));
+    // With messages left, another consumer could overtake the group's present one.
+    if let Some(queue) = local.filter(|it| it.is_empty())
+        && let Some(group) = key.strip_suffix(&**routing_name(queue))
+        && let Some(group) = group.strip_suffix('.')
+        && let id = queue.id()
+        && let Some(queue) = cx.state.queues.get_mut(id)
+    {
+        queue.reset_group(group);
+    }
+    Some(name)
+}
+
+/// Notes that a local queue is about to be deleted.
+pub(in crate::routing) fn note_deleted_local_queue(router: &mut Router, id: QueueId) {
+    let has_groups = router.cluster.grouping.assignments.count() > 0;
+    if let Some(queue) = router.cx.state.queues.get(id).filter(|_| has_groups) {
+        note_deleted_queue(router, &cluster_name(&router.cx, queue));
+    }
+}
+
+/// Notes that the queue with this cluster name no longer exists, which frees its groups.
+pub(super) fn note_deleted_queue(router: &mut Router, cluster_name: &Arc<str>) {
+    let grouping = &mut router.cluster.grouping;
+    if grouping.assignments.first_of(cluster_name).is_some() {
+        grouping.deleted.insert(cluster_name.clone());
+    }
+}
+
+/// When [`expire_groups`] must be called.
+pub(crate) fn grouping_deadline(router: &Router, now: Now) -> Option<Instant> {
+    let grouping = &router.cluster.grouping;
+    if !grouping.deleted.is_empty() {
+        return Some(now.monotonic);
+    }
+    let wait = grouping.waiting.deadline();
+    wait.into_iter().chain(grouping.reaper_due).min()
+}
+
+/// Lets waiting sends try again, and frees the groups of deleted queues and those beyond `group-timeout`.
+pub(crate) fn expire_groups(router: &mut Router, turn: &mut Turn<'_>) {
+    let now = turn.now;
+    while let Some(client) = router.cluster.grouping.waiting.pop_due(now.monotonic) {
+        router.cx.end_job(Some(client), turn);
+    }
+    while !router.cx.is_exhausted()
+        && let Some(queue) = router.cluster.grouping.deleted.first()
+    {
+        match router.cluster.grouping.assignments.first_of(queue) {
+            Some(key) => expire(router, &key, turn),
+            None => drop(router.cluster.grouping.deleted.pop_first()),
+        }
+    }
+    let is_due = router
+        .cluster
+        .grouping
+        .reaper_due
+        .is_some_and(|at| at <= now.monotonic);
+    let Some(handler) = router
+        .cx
+        .settings
+        .cluster
+        .grouping
+        .as_ref()
+        .filter(|_| is_due)
+    else {
+        return;
+    };
+    let (timeout, period) = (handler.group_timeout, handler.reaper_period);
+    while let Some((used, key)) = router.cluster.grouping.assignments.least_recently_used()
+        && timeout.is_some_and(|it| Duration::from_millis(now.wall.saturating_sub(used)) > it)
+    {
+        if router.cx.is_exhausted() {
+            return;
+        }
+        withdraw(router, &key, turn);
+    }
+    router.cluster.grouping.reaper_due = Some(now.monotonic.after(period));
+}

@@ -1,0 +1,343 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routes a message of a group to the queues that the [grouping handler](super::grouping_handler) has assigned to it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, QueueId, SessionId};
+use hind_model::message::Message;
+use hind_model::message::properties::ROUTE_TO;
+use smallvec::SmallVec;
+
+use super::balance::{Candidate, Sent, visit_candidates};
+use super::forward::Forwards;
+use super::grouping_handler::{REPEAT, check_decider, propose, use_assignment, withdraw};
+use super::outbound::{cluster_name, is_announced, routing_name};
+use crate::cluster::notification::Lifetime;
+use crate::queue::Queue;
+use crate::queue::group::group_of;
+use crate::routing::choose::takes;
+use crate::routing::{Chosen, Router, Target};
+use crate::turn::Turn;
+
+/// The most addresses for which one send waits for decisions: its own, and those that diverts forward it to.
+const ADDRESSES_MAX: usize = 16;
+const TIMED_OUT: Refusal = Refusal::LimitReached("time to wait for the LOCAL grouping handler");
+
+/// What happens to a send before it is carried out.
+#[derive(Debug)]
+pub(crate) enum Admission {
+    Proceed,
+    /// Its connection waits for a decision. The caller repeats the command afterwards.
+    Wait,
+    Refuse(Refusal),
+}
+
+/// The queue that gets a message under one routing name.
+#[derive(Debug)]
+struct Choice {
+    /// A local queue or a remote binding; the two share a sequence of ids.
+    queue: QueueId,
+    /// The local queues of that routing name.
+    local: SmallVec<[QueueId; 2]>,
+    key: Arc<str>,
+    status: Status,
+}
+
+#[derive(Debug)]
+enum Status {
+    /// The group is assigned to the chosen queue, or a proposal for that is under way.
+    Assigned,
+    /// The group has no queue; with the cluster name of the chosen one.
+    Unassigned(Arc<str>),
+    /// The same, because its queue no longer exists.
+    Orphaned(Arc<str>),
+    /// The message does not follow its group: the group's queue does not accept it, or the chosen one has no counterpart.
+    Exempt,
+}
+
+/// Whether the grouping handler decides on the queues of a message.
+pub(in crate::routing) fn is_grouped(router: &Router, message: &Message) -> bool {
+    let settings = &router.cx.settings;
+    settings.cluster.grouping.is_some()
+        && group_of(message).is_some()
+        && is_announced(settings, &message.address)
+}
+
+/// Replaces the local queues in `chosen` by those of the message's group, and returns the remote ones.
+///
+/// A `REMOTE` handler follows its own proposal if the decision is missing, as for a dead letter, which cannot wait.
+pub(in crate::routing) fn route_group(
+    router: &mut Router,
+    sent: Sent<'_>,
+    chosen: &mut Chosen,
+    turn: &mut Turn<'_>,
+) -> Forwards {
+    let choices = assign(router, sent, turn);
+    let queues = &router.cx.state.queues;
+    let mut replaced = Vec::from_iter(choices.iter().flat_map(|it| it.local.iter().copied()));
+    replaced.sort_unstable();
+    chosen.remove(&replaced, queues);
+    let mut forwards = Forwards::default();
+    for choice in choices {
+        if let Some(queue) = queues.get(choice.queue) {
+            chosen.add(queue, sent.message);
+        } else if let Some(binding) = router.cluster.bindings.get(choice.queue) {
+            forwards.add(binding);
+        }
+    }
+    forwards
+}
+
+/// Whether a send may have to wait for the decision of another node. A forwarded message has its queues already.
+fn needs_decision(router: &Router, send: &Send) -> bool {
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    handler.is_some_and(|it| !it.is_local)
+        && is_grouped(router, &send.message)
+        && send.message.properties.get(ROUTE_TO).is_none()
+}
+
+/// On a `REMOTE` handler, proposes queues for the group of a send, and makes its connection wait if a decision is missing.
+pub(crate) fn await_decision(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    send: &Send,
+    turn: &mut Turn<'_>,
+) -> Admission {
+    if !needs_decision(router, send) {
+        return Admission::Proceed;
+    }
+    let target = match router.target(from, session, send, turn) {
+        Ok(target) => target,
+        Err(refusal) => return Admission::Refuse(refusal),
+    };
+    let mut undecided = None;
+    for (index, target) in with_diverted(router, target, &send.message)
+        .into_iter()
+        .enumerate()
+    {
+        let sent = Sent {
+            message: &send.message,
+            target,
+            routing: send.routing.filter(|_| index == 0),
+            from: Some(from),
+            overflows: false,
+        };
+        let choices = assign(router, sent, turn).into_iter();
+        let grouping = &router.cluster.grouping;
+        let is_open = |it: &Choice| {
+            let assignment = grouping.assignments.get(&it.key);
+            !matches!(it.status, Status::Exempt)
+                && assignment.is_none_or(|it| it.decided_in != Some(grouping.epoch))
+        };
+        undecided = choices
+            .filter(is_open)
+            .map(|it| it.key)
+            .next()
+            .or(undecided);
+    }
+    wait_for(router, from, undecided, turn)
+}
+
+fn wait_for(
+    router: &mut Router,
+    from: ConnectionId,
+    undecided: Option<Arc<str>>,
+    turn: &mut Turn<'_>,
+) -> Admission {
+    let (cx, grouping) = (&mut router.cx, &mut router.cluster.grouping);
+    let (Some(handler), Some(client)) = (&cx.settings.cluster.grouping, cx.clients.get_mut(from))
+    else {
+        return Admission::Proceed;
+    };
+    let (now, before) = (turn.now.monotonic, client.group_deadline.take());
+    let Some(key) = undecided else {
+        return Admission::Proceed;
+    };
+    // After a timeout the sends behind it are refused at once, or each would block the connection for as long again.
+    let has_answered_since = |at| grouping.decider.is_some_and(|(_, _, last)| last > at);
+    let before = before.filter(|at| now < at.after(handler.timeout) && !has_answered_since(*at));
+    let deadline = before.unwrap_or_else(|| now.after(handler.timeout));
+    client.group_deadline = Some(deadline);
+    if deadline <= now {
+        return Admission::Refuse(TIMED_OUT);
+    }
+    grouping
+        .waiting
+        .insert(from, key, deadline.min(now.after(REPEAT)));
+    cx.begin_job(Some(from));
+    Admission::Wait
+}
+
+/// A target, followed by the existing ones to which diverts forward the message.
+fn with_diverted(router: &Router, target: Target, message: &Message) -> SmallVec<[Target; 2]> {
+    let mut targets = SmallVec::<[Target; 2]>::from_slice(&[target]);
+    let (addresses, mut next) = (&router.cx.state.addresses, 0);
+    while !router.diverts.is_empty()
+        && let Some(address) = targets.get(next).and_then(|it| addresses.get(it.address))
+    {
+        next += 1;
+        let diverts = router.diverts.of(&address.record.name);
+        let diverts = diverts.iter().filter(|it| it.accepts(message));
+        for name in diverts.flat_map(|it| &it.deployment.forwarding) {
+            let target = match split_fqqn(name) {
+                (address, Some(queue)) => router.queue_target(address, queue),
+                (address, None) => addresses.id(address).map(|address| Target {
+                    address,
+                    queue: None,
+                }),
+            };
+            let is_new = |new: &Target| targets.iter().all(|it| it.address != new.address);
+            let target = target
+                .filter(is_new)
+                .filter(|_| targets.len() < ADDRESSES_MAX);
+            targets.extend(target);
+        }
+    }
+    targets
+}
+
+/// Chooses a queue for each routing name, and proposes it where the group has none.
+fn assign(router: &mut Router, sent: Sent<'_>, turn: &mut Turn<'_>) -> Vec<Choice> {
+    check_decider(router);
+    let reach = match sent.target.queue {
+        Some(queue) => Arc::from([queue]),
+        None => router.cx.state.addresses.reach(sent.target.address),
+    };
+    let choices = choose(router, sent, &reach);
+    router
+        .cx
+        .state
+        .work
+        .spend_each(reach.len() + 4 * choices.len());
+    for Choice { key, status, .. } in &choices {
+        match status {
+            Status::Assigned => use_assignment(router, key, turn),
+            Status::Unassigned(queue) => propose(router, key, queue.clone(), turn),
+            Status::Orphaned(queue) => {
+                withdraw(router, key, turn);
+                propose(router, key, queue.clone(), turn);
+            }
+            Status::Exempt => {}
+        }
+    }
+    choices
+}
+
+fn choose(router: &Router, sent: Sent<'_>, reach: &[QueueId]) -> Vec<Choice> {
+    let (cx, group) = (&router.cx, group_of(sent.message).unwrap_or_default());
+    let mut choices = Vec::new();
+    visit_candidates(router, sent, |all| {
+        let key = (&*group, &*all.key.1);
+        choices.extend(choose_among(router, key, &all.queues, || {
+            all.pick(router, sent)
+        }));
+    });
+    let mut covered = Vec::from_iter(choices.iter().flat_map(|it| it.local.iter().copied()));
+    covered.sort_unstable();
+    // A queue without a counterpart needs a decision too, because it may get one while the group lasts.
+    let mut alone: BTreeMap<(&str, bool), SmallVec<[Candidate<'_>; 1]>> = BTreeMap::new();
+    for queue in reach.iter().filter_map(|id| cx.state.queues.get(*id)) {
+        if may_be_shared(queue)
+            && covered.binary_search(&queue.id()).is_err()
+            && (!sent.overflows || router.has_capacity(queue.address_id()))
+            && takes(cx, queue, sent.message, sent.routing, sent.from)
+        {
+            let is_anycast = queue.routing() == RoutingType::Anycast;
+            let queues = alone.entry((routing_name(queue), is_anycast)).or_default();
+            queues.push(Candidate::Local(queue));
+        }
+    }
+    for ((name, _), queues) in alone {
+        let is_consumed = |it: &&Candidate<'_>| matches!(it, Candidate::Local(queue) if !queue.consumers.is_empty());
+        let first = router.cluster.grouping.assignments.count() % queues.len();
+        let in_turn = queues[first..].iter().chain(&queues[..first]);
+        let pick = || {
+            in_turn
+                .clone()
+                .find(is_consumed)
+                .or(queues.get(first))
+                .copied()
+        };
+        choices.extend(choose_among(router, (&group, name), &queues, pick));
+    }
+    choices
+}
+
+/// Whether other nodes are likely to have a queue of the same routing name.
+fn may_be_shared(queue: &Queue) -> bool {
+    queue.routing() == RoutingType::Anycast || queue.durable
+}
+
+/// The choice among the queues of one routing name. `pick` is called unless the group has one of them.
+fn choose_among<'a>(
+    router: &'a Router,
+    (group, routing_name): (&str, &str),
+    candidates: &[Candidate<'a>],
+    pick: impl FnOnce() -> Option<Candidate<'a>>,
+) -> Option<Choice> {
+    let (cx, cluster) = (&router.cx, &router.cluster);
+    let key: Arc<str> = [group, ".", routing_name].concat().into();
+    let id_of = |candidate: &Candidate<'_>| match candidate {
+        Candidate::Local(queue) => queue.id(),
+        Candidate::Remote(binding) => binding.id,
+    };
+    let assigned = cluster.grouping.assignments.get(&key).map(|it| {
+        let local = it
+            .queue
+            .strip_suffix(&*cx.node_id)
+            .and_then(|it| cx.state.queues.named(it));
+        let remote = || {
+            cluster
+                .bindings
+                .nearest(&it.queue)
+                .filter(|it| cluster.member_of(it).is_some())
+        };
+        local.map(Queue::id).or_else(|| Some(remote()?.id))
+    });
+    let (queue, status) = match assigned {
+        Some(Some(queue)) if candidates.iter().any(|it| id_of(it) == queue) => {
+            (queue, Status::Assigned)
+        }
+        _ => {
+            let picked = pick()?;
+            let name = match picked {
+                Candidate::Local(queue) => cluster_name(cx, queue),
+                Candidate::Remote(binding) => binding.announced.cluster_name.clone(),
+            };
+            let status = match assigned {
+                Some(Some(_)) => Status::Exempt,
+                _ if is_private_subscription(candidates) => Status::Exempt,
+                Some(None) => Status::Orphaned(name),
+                None => Status::Unassigned(name),
+            };
+            (id_of(&picked), status)
+        }
+    };
+    let local = candidates
+        .iter()
+        .filter(|it| matches!(it, Candidate::Local(_)));
+    Some(Choice {
+        queue,
+        local: local.map(id_of).collect(),
+        key,
+        status,
+    })
+}
+
+/// Whether the only candidate is a non-durable subscription on another node. A topic may have thousands of them.
+fn is_private_subscription(candidates: &[Candidate<'_>]) -> bool {
+    let [Candidate::Remote(binding)] = candidates else {
+        return false;
+    };
+    binding.announced.routing == Some(RoutingType::Multicast)
+        && binding
+            .announced
+            .lifetime
+            .is_some_and(|it| it != Lifetime::Durable)
+}

@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Gives all Hind nodes the same retained messages. The last write wins.
+//!
+//! The version of a retained message is its timestamp, which a node raises above that of the value that it replaces. A deletion
+//! is remembered with its time, or a node that was down would bring the message back. Both have ids from one sequence, so a
+//! single position says what a member still lacks, and a value that is replaced before its turn is never sent.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::id::{MessageId, SettingId};
+use hind_model::message::{Kind, Message, Qos, Value};
+
+use super::forward::without_routes;
+use super::outbound::is_announced;
+use crate::cluster::member::{Member, MemberId};
+use crate::cluster::mqtt::{ADDRESS, Peer};
+use crate::context::Context;
+use crate::routing::{Routed, Router};
+use crate::state::State;
+use crate::state::cluster_entries::{Entry, Table, weight};
+use crate::storage::record::{MessageRecord, Record};
+use crate::turn::{Turn, Unit};
+
+/// Marks a retained message for a member, and holds its address. An empty body is a deletion.
+pub(super) const RETAINED_AT: &str = "_HIND_RetainedAt";
+/// Holds its expiration.
+const EXPIRES: &str = "_HIND_Expires";
+/// The value of a deletion that the other nodes know without this one.
+const ELSEWHERE: &str = "elsewhere";
+/// The most retained messages on one store-and-forward queue.
+const WINDOW: usize = 1_024;
+/// The memory of the remembered deletions, in bytes. Beyond it, the oldest are forgotten.
+const DELETION_BYTES_MAX: usize = 32 << 20;
+/// The [work](crate::work) of copying a message with its new properties.
+const COPY: u64 = 8;
+
+/// What decides between two values of an address. At the same time, a deletion wins, and then the publisher and the size.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Version<'a> {
+    time: u64,
+    is_deletion: bool,
+    content: Option<(&'a str, u64)>,
+}
+
+impl<'a> Version<'a> {
+    fn of(message: &'a Message) -> Self {
+        let publisher = message.published.as_ref().map_or("", |it| &it.client_id);
+        let is_deletion = message.body.is_empty();
+        Self {
+            time: message.timestamp,
+            is_deletion,
+            content: (!is_deletion).then(|| (publisher, message.body.len())),
+        }
+    }
+
+    /// That of the retained message of an address, or of its deletion.
+    fn current(state: &'a State, address: &str) -> Option<Self> {
+        let deletion = state.cluster_entries.deletions.get(address).map(|it| Self {
+            time: it.time,
+            is_deletion: true,
+            content: None,
+        });
+        deletion.max(state.retained.of(address).map(|it| Self::of(it)))
+    }
+}
+
+/// Gives a message that a client retains or deletes here a version above the current one, and adds what the cluster must
+/// remember of that to `unit`.
+pub(in crate::routing) fn supersede(state: &State, message: &mut Arc<Message>, unit: &mut Unit) {
+    let current = Version::current(state, split_fqqn(&message.address).0);
+    if let Some(current) = current.filter(|it| it.time >= message.timestamp) {
+        Arc::make_mut(message).timestamp = current.time.saturating_add(1);
+    }
+    match message.body.is_empty() {
+        true => remember_deletion(state, message, "", unit),
+        false => forget_deletion(state, message, unit),
+    }
+}
+
+/// Adds the deletion of a retained message that has expired to `unit`. A node that was down may still have its predecessor.
+pub(in crate::routing) fn remember_expiry(
+    cx: &mut Context,
+    id: MessageId,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    if let Some(mut message) = cx.state.retained.get(id).map(|it| Message::clone(it)) {
+        message.id = MessageId(cx.new_id(turn));
+        remember_deletion(&cx.state, &message, ELSEWHERE, unit);
+    }
+}
+
+/// Adds the deletion of the retained message at the address of `message` to `unit`, with that message's id and timestamp.
+fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut Unit) {
+    let entry = Entry {
+        id: SettingId(message.id.0),
+        table: Table::Deletions,
+        key: split_fqqn(&message.address).0.into(),
+        time: message.timestamp,
+        value: origin.into(),
+    };
+    let deletions = &state.cluster_entries.deletions;
+    let mut bytes = deletions.bytes() + weight(&entry.key, origin);
+    for oldest in deletions.after(0) {
+        if bytes <= DELETION_BYTES_MAX {
+            break;
+        }
+        bytes -= weight(&oldest.key, &oldest.value);
+        unit.push(Record::SettingRemoved(oldest.id));
+    }
+    unit.push(entry.record());
+}
+
+fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
+    let deletion = state
+        .cluster_entries
+        .deletions
+        .get(split_fqqn(&message.address).0);
+    unit.extend(deletion.map(|it| Record::SettingRemoved(it.id)));
+}
+
+/// The records that apply a member's retained message or deletion; none if this node has a later one. No subscriber gets it: a
+/// current one has got it by routing.
+pub(super) fn apply_retained(
+    router: &mut Router,
+    address: &str,
+    sent: &Message,
+    turn: &mut Turn<'_>,
+) -> Unit {
+    let mut unit = Unit::new();
+    let is_later = Version::current(&router.cx.state, address) < Some(Version::of(sent));
+    if !is_later || router.cx.settings.wildcard.is_wildcard(address) {
+        return unit;
+    }
+    let expiration = sent.properties.get(EXPIRES).and_then(|it| it.as_integer());
+    let mut message = Message {
+        id: MessageId(router.cx.new_id(turn)),
+        address: address.into(),
+        properties: sent
+            .properties
+            .without_forwarding_headers()
+            .without(&[RETAINED_AT, EXPIRES])
+            .finish(),
+        expiration: expiration.unwrap_or(0).cast_unsigned(),
+        ..sent.clone()
+    };
+    if let Some(published) = &mut message.published {
+        // A retained message is stored without this mark only on the node of its publisher.
+        published.stored = true;
+        (message.durable, message.priority) = (published.qos > Qos::AtMostOnce, 0);
+    }
+    let state = &router.cx.state;
+    let before = state
+        .retained
+        .of(address)
+        .map(|it| Record::RetainedRemoved(it.id));
+    if message.body.is_empty() {
+        unit.extend(before);
+        remember_deletion(state, &message, ELSEWHERE, &mut unit);
+    } else if router.admit_retained(&message).is_ok() {
+        forget_deletion(state, &message, &mut unit);
+        let (message, routes) = (message.into(), Default::default());
+        unit.push(Record::Retained(MessageRecord { message, routes }));
+    } else {
+        // No value is better than an outdated one.
+        unit.extend(before);
+    }
+    unit
+}
+
+/// Sends everything again after a member has left for good, because its last changes may have reached only this node.
+pub(super) fn resend_retained(router: &mut Router) {
+    for peer in router.cluster.mqtt.peers.values_mut() {
+        (peer.retained_after, peer.linked_at) = (0, router.cx.last_id().0);
+    }
+}
+
+/// Whether [`send_retained`] has work.
+pub(super) fn has_retained_to_send(router: &Router) -> bool {
+    let (state, cluster) = (&router.cx.state, &router.cluster);
+    cluster.mqtt.peers.iter().any(|(id, peer)| {
+        let member = cluster.members.get(id);
+        member.is_some_and(|it| has_capacity(state, it, peer)) && next_change(state, peer).is_some()
+    })
+}
+
+fn has_capacity(state: &State, member: &Member, peer: &Peer) -> bool {
+    let is_full = peer.unconfirmed.len() >= WINDOW;
+    let oldest = peer.unconfirmed.front().filter(|_| is_full);
+    let queue = state.queues.get(member.queue);
+    queue.is_some_and(|queue| oldest.is_none_or(|id| queue.entry(*id).is_none()))
+}
+
+/// A retained message or a deletion.
+enum Change<'a> {
+    Retained(&'a Message),
+    Deleted(&'a Entry),
+}
+
+impl Change<'_> {
+    fn id(&self) -> u64 {
+        match self {
+            Self::Retained(message) => message.id.0,
+            Self::Deleted(entry) => entry.id.0,
+        }
+    }
+
+    fn address(&self) -> &str {
+        match self {
+            Self::Retained(message) => split_fqqn(&message.address).0,
+            Self::Deleted(entry) => &entry.key,
+        }
+    }
+
+    /// Whether it was made on this node.
+    fn is_own(&self) -> bool {
+        match self {
+            Self::Retained(message) => !message.published.as_ref().is_some_and(|it| it.stored),
+            Self::Deleted(entry) => entry.value.is_empty(),
+        }
+    }
+
+    /// The message that tells a member of it. It is not durable, because each link begins with all changes.
+    fn to_message(&self) -> Message {
+        let mut message = match self {
+            Self::Retained(message) => Message::clone(message),
+            Self::Deleted(entry) => Message {
+                timestamp: entry.time,
+                ..Message::new(ADDRESS.into(), Kind::Bytes, Bytes::new())
+            },
+        };
+        let mut properties = without_routes(&message.properties, self.address().len() + 64);
+        properties.push(RETAINED_AT, Value::Text(self.address()));
+        // If it expired on the way, it would go to an expiry address.
+        let expiration = std::mem::take(&mut message.expiration);
+        properties.push(EXPIRES, Value::Long(expiration.cast_signed()));
+        Message {
+            address: ADDRESS.into(),
+            durable: false,
+            priority: 9,
+            properties: properties.finish(),
+            ..message
+        }
+    }
+}
+
+fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
+    let retained = state.retained.next_after(MessageId(peer.retained_after));
+    let deleted = state
+        .cluster_entries
+        .deletions
+        .after(peer.retained_after)
+        .next();
+    let changes = retained.map(|it| Change::Retained(it)).into_iter();
+    changes
+        .chain(deleted.map(Change::Deleted))
+        .min_by_key(Change::id)
+}
+
+/// Puts the changes that each Hind member lacks on its store-and-forward queue, until that is full or the work budget ends.
+pub(super) fn send_retained(router: &mut Router, turn: &mut Turn<'_>) {
+    let mut peers = Vec::from_iter(router.cluster.mqtt.peers.keys().copied());
+    while !peers.is_empty() && !router.cx.is_exhausted() {
+        peers.retain(|member| send_next(router, *member, turn).is_some());
+    }
+}
+
+/// `None` if nothing more can be sent to the member now.
+fn send_next(router: &mut Router, id: MemberId, turn: &mut Turn<'_>) -> Option<()> {
+    let (cx, cluster) = (&mut router.cx, &mut router.cluster);
+    cx.spend(1);
+    let (member, peer) = (cluster.members.get(&id)?, cluster.mqtt.peers.get_mut(&id)?);
+    let change = next_change(&cx.state, peer).filter(|_| has_capacity(&cx.state, member, peer))?;
+    peer.retained_after = change.id();
+    let connection = cx.settings.cluster.connections.get(member.connection)?;
+    // With one hop, every node hears of a change from the node that made it.
+    let is_news = change.is_own() || change.id() <= peer.linked_at || connection.max_hops > 1;
+    let address = change.address();
+    if !is_news || !is_announced(&cx.settings, address) || !is_within(&connection.address, address)
+    {
+        return Some(());
+    }
+    let mut message = change.to_message();
+    message.id = MessageId(cx.new_id(turn));
+    cx.spend(COPY);
+    if peer.unconfirmed.len() >= WINDOW {
+        peer.unconfirmed.pop_front();
+    }
+    peer.unconfirmed.push_back(message.id);
+    let routed = Routed::in_memory(message, member.queue, false);
+    router.enqueue_routed(None, routed, turn);
+    Some(())
+}
+
+/// Whether an address passes the `address` of a cluster connection: a list of prefixes, of which those after `!` exclude.
+fn is_within(filter: &str, address: &str) -> bool {
+    let prefixes = filter.split(',');
+    let mut excluded = prefixes.clone().filter_map(|it| it.strip_prefix('!'));
+    let mut included = prefixes.filter(|it| !it.starts_with('!')).peekable();
+    !excluded.any(|it| address.starts_with(it))
+        && (included.peek().is_none() || included.any(|it| address.starts_with(it)))
+}
