@@ -172,7 +172,11 @@ impl Configured {
         let connectors = static_connectors(&deployment.peers);
         let found = group_name(&deployment.peers).map(|group| discovered.of(group));
         let found = found.into_iter().flatten();
-        let found = found.map(|address| Endpoint::announced(address, known, &[]));
+        // The brokers of a cluster's discovery group are reached like its members, for example with TLS.
+        let mut connections = cx.settings.cluster.connections.iter();
+        let cluster = connections.find(|it| it.peers == deployment.peers);
+        let parameters = cluster.map_or(&[][..], |it| &it.connector.parameters);
+        let found = found.map(|address| Endpoint::announced(address, known, parameters));
         let listed = Vec::from_iter(connectors.iter().map(Endpoint::of).chain(found));
         let Some(node) = &self.node else {
             return listed;
