@@ -16,9 +16,6 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
         NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
-        NodeRequest::Report(number, report) => {
-            node.on_link_report(number, *report, now.monotonic, effects)
-        }
         NodeRequest::Discover => node.update_searches(effects),
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {

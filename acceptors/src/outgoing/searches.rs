@@ -11,7 +11,7 @@ use hind_ha::members::Search;
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::sync::CancellationToken;
 
 use crate::connection::SharedContext;
 use crate::peer::discovery;
@@ -23,54 +23,63 @@ const PERIOD_MIN: Duration = Duration::from_millis(100);
 
 /// The discovery groups that are being watched.
 #[derive(Debug, Default)]
-pub(crate) struct Searches(Vec<(Search, DropGuard)>);
+pub(crate) struct Searches(Vec<(Search, Arc<Found>)>);
 
 impl Searches {
-    /// Starts the searches that are new, and ends those that are no longer listed.
+    /// Ends the searches that are no longer listed, and then starts the new ones, which may have the same names.
     pub fn replace(&mut self, searches: Vec<Search>, context: &Arc<SharedContext>) {
-        self.0.retain(|(search, _)| searches.contains(search));
+        for (_, found) in self.0.extract_if(.., |it| !searches.contains(&it.0)) {
+            found.ended.cancel();
+            found.retain(|_, _| false);
+        }
         for search in searches {
             if self.0.iter().all(|(running, _)| *running != search) {
-                let ended = CancellationToken::new();
-                tokio::spawn(run(search.clone(), Arc::clone(context), ended.clone()));
-                self.0.push((search, ended.drop_guard()));
+                let found = Arc::new(Found::new(&search, context));
+                tokio::spawn(run(search.clone(), Arc::clone(&found)));
+                self.0.push((search, found));
             }
         }
     }
 }
 
-async fn run(search: Search, context: Arc<SharedContext>, ended: CancellationToken) {
-    let (name, finds_peer) = match &search {
-        Search::Udp(group) => (&group.name, false),
-        Search::Dns { group, finds_peer } => (&group.name, *finds_peer),
-    };
-    let found = Found {
-        group: name.as_str().into(),
-        finds_peer,
-        context,
-        last_seen: Mutex::default(),
-    };
+async fn run(search: Search, found: Arc<Found>) {
+    let ended = &found.ended;
     match &search {
         Search::Udp(group) => ended.run_until_cancelled(listen(group, &found)).await,
         Search::Dns { group, .. } => ended.run_until_cancelled(resolve(group, &found)).await,
     };
-    found.retain(|_, _| false);
 }
 
 /// The addresses of one group. Each change is reported to the node.
+#[derive(Debug)]
 struct Found {
     group: Arc<str>,
     finds_peer: bool,
     context: Arc<SharedContext>,
     last_seen: Mutex<BTreeMap<Arc<str>, Instant>>,
+    ended: CancellationToken,
 }
 
 impl Found {
+    fn new(search: &Search, context: &Arc<SharedContext>) -> Self {
+        let (name, finds_peer) = match search {
+            Search::Udp(group) => (&group.name, false),
+            Search::Dns { group, finds_peer } => (&group.name, *finds_peer),
+        };
+        Self {
+            group: name.as_str().into(),
+            finds_peer,
+            context: Arc::clone(context),
+            last_seen: Mutex::default(),
+            ended: CancellationToken::new(),
+        }
+    }
+
     fn add(&self, address: &str) {
         let mut last_seen = self.last_seen.lock();
         if let Some(seen) = last_seen.get_mut(address) {
             *seen = Instant::now();
-        } else if last_seen.len() < ADDRESSES_MAX {
+        } else if last_seen.len() < ADDRESSES_MAX && !self.ended.is_cancelled() {
             last_seen.insert(address.into(), Instant::now());
             self.report(address.into(), true);
         }

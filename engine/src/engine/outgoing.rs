@@ -10,7 +10,6 @@ use hind_model::outgoing::{OutgoingId, Report};
 use super::Engine;
 use crate::context::outgoing::Forwarded;
 use crate::management::bridge_deployments;
-use crate::management::facts::NodeRequest;
 use crate::turn::Turn;
 
 impl Engine {
@@ -39,9 +38,8 @@ impl Engine {
     ) {
         self.mark_outgoing(from);
         match id {
-            OutgoingId::Node(number) => self
-                .management
-                .request_of_node(NodeRequest::Report(number, report)),
+            // The node takes these itself.
+            OutgoingId::Node(_) => {}
             OutgoingId::Engine(number) => {
                 self.bridges
                     .report(&mut self.router, (number, from), *report, turn);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::id::Ticket;
-use hind_model::outgoing::{self, Report};
+use hind_model::outgoing;
 use hind_model::topology::Member;
 
 use super::host::HostRequest;
@@ -70,8 +70,6 @@ pub enum NodeRequest {
     Discover,
     /// Make or end a connection to another broker.
     Outgoing(outgoing::Request),
-    /// A report about the node's own outgoing connection with this number.
-    Report(u64, Box<Report>),
     /// Set whether the other broker of a shared store takes over when this one stops.
     FailOverOnShutdown(bool),
     /// Pass the request to the host, which answers with this ticket.

@@ -165,13 +165,7 @@ impl Node {
     }
 
     /// The machine of the link with this number has sent a report.
-    pub(crate) fn on_link_report(
-        &mut self,
-        number: u64,
-        report: Report,
-        now: Instant,
-        effects: &mut Effects,
-    ) {
+    fn on_link_report(&mut self, number: u64, report: Report, now: Instant, effects: &mut Effects) {
         let remote = self.membership.links.remote(number);
         match report {
             Report::Established { node_id, .. } => self.on_link_open(number, node_id, effects),
@@ -259,7 +253,9 @@ impl Node {
     /// Asks the host to watch the discovery groups that are in use, if they have changed.
     pub(crate) fn update_searches(&mut self, effects: &mut Effects) {
         let cluster = &self.settings.engine.cluster;
-        let bridges = cluster.bridges.iter().map(|it| &it.peers);
+        // The engine has bridges only once it serves, and then knows those of a reload too.
+        let bridges = cluster.bridges.iter().filter(|_| !self.activation.serves());
+        let bridges = bridges.map(|it| &it.peers);
         let bridges = bridges.chain(self.engine.bridge_peers());
         let scale_down = cluster.scale_down.iter().map(|it| &it.peers);
         let of_pair = match &self.settings.policy {

@@ -16,6 +16,8 @@ const PING_INTERVAL_MIN: Duration = Duration::from_millis(50);
 #[derive(Debug)]
 pub(super) struct Liveness {
     timeouts: Timeouts,
+    /// How long the broker may be silent: the connection TTL, or less.
+    silence_max: Option<Duration>,
     last_ping: Instant,
     last_activity: Instant,
     /// The number of calls that wait for a reply.
@@ -28,6 +30,7 @@ impl Liveness {
     pub const fn new(timeouts: Timeouts, now: Instant) -> Self {
         Self {
             timeouts,
+            silence_max: timeouts.connection_ttl,
             last_ping: now,
             last_activity: now,
             calls: 0,
@@ -37,6 +40,10 @@ impl Liveness {
 
     pub const fn record_activity(&mut self, now: Instant) {
         self.last_activity = now;
+    }
+
+    pub fn limit_silence(&mut self, limit: Duration) {
+        self.silence_max = Some(self.silence_max.map_or(limit, |it| it.min(limit)));
     }
 
     /// Records a call that the broker must answer within the call timeout.
@@ -73,7 +80,7 @@ impl Liveness {
 
     pub fn check(&self, now: Instant) -> Result<(), Failure> {
         let is_over = |end: Option<Instant>| end.is_some_and(|end| end <= now);
-        match self.timeouts.connection_ttl {
+        match self.silence_max {
             Some(ttl) if is_over(self.silence_ends()) => Err(Failure::Silent(ttl)),
             _ if is_over(self.call_ends()) => Err(Failure::NoReply(self.timeouts.call_timeout)),
             _ => Ok(()),
@@ -82,14 +89,14 @@ impl Liveness {
 
     /// An idle broker sends only the echoes of pings, so two must fit into the TTL.
     fn next_ping(&self) -> Instant {
-        let half_ttl = self.timeouts.connection_ttl.map(|ttl| ttl / 2);
+        let half_ttl = self.silence_max.map(|ttl| ttl / 2);
         let period = self.timeouts.check_period;
         let interval = half_ttl.map_or(period, |half| half.min(period));
         self.last_ping.after(interval.max(PING_INTERVAL_MIN))
     }
 
     fn silence_ends(&self) -> Option<Instant> {
-        Some(self.last_activity.after(self.timeouts.connection_ttl?))
+        Some(self.last_activity.after(self.silence_max?))
     }
 
     fn call_ends(&self) -> Option<Instant> {

@@ -6,6 +6,8 @@ mod incoming;
 mod liveness;
 mod session;
 
+use std::time::Duration;
+
 use bytes::{BufMut, BytesMut};
 use hind_model::outgoing::Timeouts;
 use hind_model::protocol::Segments;
@@ -170,6 +172,11 @@ impl Client {
             self.ping(now, out);
         }
         Ok(())
+    }
+
+    /// Fails the connection after this much silence, even if the connection TTL is longer. The broker's own limit stays.
+    pub fn limit_silence(&mut self, limit: Duration) {
+        self.liveness.limit_silence(limit);
     }
 
     /// Sends a ping now, for an owner that keeps the time limits itself.

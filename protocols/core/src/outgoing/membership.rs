@@ -2,6 +2,7 @@
 //! A membership connection: logs in as a member of the cluster, announces this node and reports the topology.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::event::Event;
 use hind_model::outgoing::Report;
@@ -12,6 +13,10 @@ use hind_model::topology::{Member, Topology};
 use super::link::{Context, Job, Step, failed};
 use crate::client::Incoming;
 use crate::cluster::{announcement, node_from_topology};
+
+/// How long the active broker of a Hind pair may be silent. Its backup has taken over by then if it is dead, and the node
+/// dials the backup only when this link has ended. An Artemis broker may pause for longer, and keeps the connection TTL.
+const PAIR_SILENCE_MAX: Duration = Duration::from_secs(5);
 
 /// The job of [`Task::Membership`](hind_model::outgoing::Task::Membership).
 #[derive(Debug)]
@@ -50,7 +55,11 @@ impl Job for Membership {
             // Reported before the login too: a passive broker names the active one, and closes.
             Incoming::Topology(update) => {
                 let node = node_from_topology(*update);
-                if !self.is_member && cx.client.hind_node_id() == Some(&*node.node_id) {
+                let is_own = cx.client.hind_node_id() == Some(&*node.node_id);
+                if is_own && node.backup.is_some() {
+                    cx.client.limit_silence(PAIR_SILENCE_MAX);
+                }
+                if is_own && !self.is_member {
                     self.other = Some(node.clone());
                 }
                 cx.report(Report::Topology(node));

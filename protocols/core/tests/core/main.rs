@@ -10,6 +10,7 @@ mod driver;
 mod failing_over;
 mod fuzz;
 mod layouts;
+mod membership;
 mod old_clients;
 mod producing;
 mod reattaching;
