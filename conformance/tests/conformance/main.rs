@@ -3,6 +3,7 @@
 
 mod amqp_codec;
 mod crash;
+mod forwarding;
 mod golden;
 mod simulation;
 mod stomp;

@@ -63,7 +63,7 @@ use fan_out::{FanOuts, is_wide};
 use named::take_named;
 use presence::Presences;
 use retroactive::RetroactiveCopy;
-use routed::Chosen;
+use routed::{Chosen, SeenId};
 use temporary_watch::TemporaryWatch;
 
 pub(crate) use routed::Routed;
@@ -352,13 +352,17 @@ impl Router {
         }
     }
 
-    /// The journal record of the message's duplicate id, if it has one and `persist-id-cache` is set.
-    fn duplicate_record(&self, message: &Message) -> Option<DuplicateIdRecord> {
-        let id = checked_duplicate_id(message).filter(|_| self.cx.settings.persist_id_cache)?;
-        Some(DuplicateIdRecord {
+    /// The message's duplicate id, if it has one that counts.
+    fn duplicate_record(&self, message: &Message) -> Option<SeenId> {
+        let record = DuplicateIdRecord {
+            id: checked_duplicate_id(message)?,
             address: address_of(message).into(),
-            id,
             sequence: message.id.0,
+        };
+        let is_journalled = self.cx.settings.persist_id_cache;
+        Some(SeenId {
+            record,
+            is_journalled,
         })
     }
 
@@ -394,25 +398,13 @@ impl Router {
             }
             self.cx.enqueue(from, queue, id, position, turn.now);
         }
-        if let Some(duplicate) =
-            duplicate_id(&routed.message).filter(|_| !self.cx.settings.persist_id_cache)
-        {
-            self.remember_duplicate(&routed.message, duplicate, turn);
+        if let Some(seen) = routed.duplicate.filter(|it| !it.is_journalled) {
+            let record = Record::DuplicateId(seen.record);
+            self.cx.state.apply(&record, turn.storage.live());
         }
         for copy in routed.diverted {
             self.enqueue_routed(from, copy, turn);
         }
-    }
-
-    /// Caches a duplicate id in memory only (`persist-id-cache` is false).
-    fn remember_duplicate(&mut self, message: &Message, id: Bytes, turn: &mut Turn<'_>) {
-        let address = address_of(message).into();
-        let record = Record::DuplicateId(DuplicateIdRecord {
-            address,
-            id,
-            sequence: message.id.0,
-        });
-        self.cx.state.apply(&record, turn.storage.live());
     }
 
     /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:

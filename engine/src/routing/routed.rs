@@ -33,9 +33,17 @@ pub(crate) struct Routed {
     /// Queues that receive it through a page, grouped by address.
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
-    pub duplicate: Option<DuplicateIdRecord>,
+    pub duplicate: Option<SeenId>,
     /// The copies made by diverts, and those for other nodes.
     pub diverted: Vec<Routed>,
+}
+
+/// The duplicate id that a message adds to the cache of its address.
+#[derive(Debug)]
+pub(crate) struct SeenId {
+    pub record: DuplicateIdRecord,
+    /// `persist-id-cache`. Otherwise it is cached in memory only.
+    pub is_journalled: bool,
 }
 
 /// The queues selected for a message, before those of paging addresses are split off.
@@ -112,8 +120,8 @@ impl Routed {
 
     /// Appends the records that make it durable.
     pub fn records(&self, unit: &mut Unit) {
-        if let Some(duplicate) = &self.duplicate {
-            unit.push(Record::DuplicateId(duplicate.clone()));
+        if let Some(seen) = self.duplicate.as_ref().filter(|it| it.is_journalled) {
+            unit.push(Record::DuplicateId(seen.record.clone()));
         }
         let record = |queues: &[QueueId]| MessageRecord {
             message: self.message.clone(),

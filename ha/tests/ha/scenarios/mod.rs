@@ -20,6 +20,7 @@ mod diverts;
 mod exclusive;
 mod expiry;
 mod fan_out;
+mod forwarded;
 mod golden_parts;
 mod groups;
 mod keep_on_rollback;
