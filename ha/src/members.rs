@@ -3,7 +3,7 @@
 
 mod event;
 mod links;
-mod membership;
+pub(crate) mod membership;
 mod plan;
 mod search;
 
@@ -13,7 +13,6 @@ use std::sync::Arc;
 use hind_model::topology::Member;
 
 pub use event::ClusterEvent;
-pub(crate) use membership::Membership;
 pub use search::Search;
 
 /// The limit on nodes, far above the size of any cluster.

@@ -19,7 +19,7 @@ use crate::effect::{Effects, HostCommand};
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
-use crate::members::Membership;
+use crate::members::membership::{self, Membership};
 use crate::node_request;
 use crate::pair::{Pair, Progress, Role};
 use crate::query::Queries;
@@ -154,7 +154,7 @@ impl Node {
             self.finish(now, effects);
         }
         self.end_queries();
-        self.advance_links(now.monotonic, effects);
+        membership::advance_links(self, now.monotonic, effects);
         self.checkpoint_if_due(now.monotonic, effects);
         self.scrub_if_due(now.monotonic, effects);
     }
@@ -192,21 +192,23 @@ impl Node {
             Input::Voters(voters) => {
                 self.decide(now, effects, |pair, view| pair.propose(voters, view));
             }
-            Input::Member(member) => self.on_member(member, now.monotonic, effects),
-            Input::Join(user, connections) => self.join(&user, &connections, effects),
+            Input::Member(member) => membership::on_member(self, member, now.monotonic, effects),
+            Input::Join(user, connections) => membership::join(self, &user, &connections, effects),
             Input::Query(request) => self.queries.waiting.push_back(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
-            Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
+            Input::Reached(address, is_there) => {
+                membership::on_reachability(self, address, is_there, effects)
+            }
             Input::Discovered(group, address, is_there) => {
                 self.membership.discovered(&group, &address, is_there);
                 self.engine.discovered(group, address, is_there);
             }
             Input::Client(_, commands) if Membership::is_sender(&commands) => {
-                self.on_link_commands(commands, now.monotonic, effects);
+                membership::on_link_commands(self, commands, now.monotonic, effects);
             }
             Input::OutgoingEnded(OutgoingId::Node(number), reason) => {
-                self.on_link_end(number, reason, now.monotonic, effects);
+                membership::on_link_end(self, number, reason, now.monotonic, effects);
             }
             Input::Connected(_)
             | Input::OutgoingEnded(OutgoingId::Engine(_), _)
@@ -378,7 +380,7 @@ impl Node {
             "`Input::Start` comes once"
         );
         self.queries.since = now.wall;
-        self.update_searches(effects);
+        membership::update_searches(self, effects);
         if self.store.is_some() {
             self.await_lock(effects);
         } else if self.settings.journal.persistence {
@@ -438,7 +440,7 @@ impl Node {
 
     /// The end of every step: deliveries, the batch for the disk, and what an immediate store makes visible.
     fn finish(&mut self, now: Now, effects: &mut Effects) {
-        self.publish_topology(effects);
+        membership::publish_topology(self, effects);
         if !self.activation.serves() {
             if self.replication.is_some() {
                 self.finish_passive(now, effects);
@@ -674,7 +676,7 @@ impl Node {
         self.engine
             .start(durable, &mut turn(now, &mut self.storage, effects));
         self.sign(effects);
-        self.announce_standalone(branch.epoch, effects);
+        membership::announce_standalone(self, branch.epoch, effects);
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }

@@ -5,6 +5,7 @@ use hind_engine::management::facts::NodeRequest;
 use hind_model::time::Now;
 
 use crate::effect::{Effects, HostCommand};
+use crate::members::membership;
 use crate::node::Node;
 
 pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut Effects) {
@@ -16,7 +17,7 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
         NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
-        NodeRequest::Discover => node.update_searches(effects),
+        NodeRequest::Discover => membership::update_searches(node, effects),
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {
                 store.enable_failover_on_shutdown();
@@ -28,6 +29,8 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
                 store.set_failover_on_shutdown(fails_over);
             }
         }
-        NodeRequest::Meet(member) => node.on_announcement(member, now.monotonic, effects),
+        NodeRequest::Meet(member) => {
+            membership::on_announcement(node, member, now.monotonic, effects)
+        }
     }
 }
