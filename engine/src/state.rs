@@ -3,7 +3,6 @@
 //! records, so they reach the same state.
 
 mod arriving;
-pub(crate) mod bridge_id_cache;
 pub(crate) mod cluster_entries;
 pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
@@ -33,6 +32,7 @@ use crate::body_references::References;
 use crate::client_session::ClientSessions;
 use crate::queue::Queue;
 use crate::retained::Retained;
+use crate::session::bridge_id_cache::{self, is_bridge_cache};
 use crate::settings::Settings;
 use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless};
@@ -43,7 +43,6 @@ use crate::storage::record::{
 };
 use crate::work::{BINDING, Work};
 use arriving::Arriving;
-use bridge_id_cache::is_bridge_cache;
 use cluster_entries::ClusterEntries;
 use duplicate_id_cache::DuplicateIdCaches;
 use logged::Logged;

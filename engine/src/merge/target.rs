@@ -18,7 +18,7 @@ use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
-use crate::state::bridge_id_cache::is_bridge_cache;
+use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{

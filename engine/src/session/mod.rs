@@ -2,6 +2,7 @@
 //! The engine's state of a connection: its sessions, consumers, transactions and transfers.
 
 pub(crate) mod blocks;
+pub(crate) mod bridge_id_cache;
 pub(crate) mod connection_names;
 pub(crate) mod facts;
 pub(crate) mod metadata;
@@ -24,8 +25,8 @@ use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
 use crate::settings::Settings;
-use crate::state::bridge_id_cache::Stream;
 use crate::storage::Position;
+use bridge_id_cache::Stream;
 use facts::ConnectionFacts;
 use reserved::is_reserved;
 use transaction::{Association, Transaction};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The names and sizes of the caches for the duplicate ids of bridges.
 //!
-//! They are [duplicate-id caches](super::duplicate_id_cache) whose names begin with `::`, which the address of a message
+//! They are [duplicate-id caches](crate::state::duplicate_id_cache) whose names begin with `::`, which the address of a message
 //! cannot. So they are journalled, replicated and compacted like those of addresses, and belong to no address.
 
 use std::fmt::Write;
