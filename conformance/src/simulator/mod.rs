@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulated host: it runs the real broker in virtual time, with disks and networks that fail. A run has one broker
-//! or a replicated pair, whose clients connect to the active one.
+//! or a replicated pair, whose clients connect to the active one. Runs with several nodes are in [`cluster`].
 //!
 //! ```text
 //! seed ─▶ plan (what goes wrong when)          workload (what clients do next)
@@ -20,6 +20,7 @@
 pub mod amqp;
 pub mod check;
 pub mod clock;
+pub mod cluster;
 pub mod context;
 pub mod core;
 pub mod counters;

@@ -48,11 +48,17 @@ pub enum Planted {
     /// Before clients are told to go, each is given its last message again. The same as a node that
     /// goes on dispatching when it has handed over.
     DeliversAfterHandOver,
+    /// A message is acknowledged as soon as it is delivered to a bridge. The same as a bridge that does not wait for its
+    /// target's confirmation.
+    AcknowledgesBeforeConfirmation,
+    /// The bridges of a backup are given another node id than those of its primary. The same as a duplicate id that is made
+    /// from the broker instead of the node.
+    ChangesDuplicateIdAtFailover,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 16] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -67,6 +73,8 @@ impl Planted {
         Self::RepeatsPackets,
         Self::ExpiresLate,
         Self::DeliversAfterHandOver,
+        Self::AcknowledgesBeforeConfirmation,
+        Self::ChangesDuplicateIdAtFailover,
     ];
 
     /// Whether it shows only where messages go to pages.
@@ -100,6 +108,14 @@ impl Planted {
         matches!(self, Self::ExpiresLate | Self::DeliversAfterHandOver)
     }
 
+    /// Whether it shows only in a cluster.
+    pub fn is_of_clusters(self) -> bool {
+        matches!(
+            self,
+            Self::AcknowledgesBeforeConfirmation | Self::ChangesDuplicateIdAtFailover
+        )
+    }
+
     /// Changes what recovery reads of a segment.
     pub fn corrupt(self, segment: Segment, content: &mut [u8]) {
         match self {
@@ -109,7 +125,9 @@ impl Planted {
             | Self::CountsLittle
             | Self::RepeatsPackets
             | Self::ExpiresLate
-            | Self::DeliversAfterHandOver => {}
+            | Self::DeliversAfterHandOver
+            | Self::AcknowledgesBeforeConfirmation
+            | Self::ChangesDuplicateIdAtFailover => {}
             Self::ForgetsAcknowledgements
             | Self::ForgetsPageAcknowledgements
             | Self::ForgetsPacketsSent

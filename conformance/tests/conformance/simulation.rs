@@ -5,6 +5,7 @@
 use std::time::Instant;
 
 use hind_conformance::simulator::amqp;
+use hind_conformance::simulator::cluster;
 use hind_conformance::simulator::core;
 use hind_conformance::simulator::counters::Counters;
 use hind_conformance::simulator::disk::exhaustion::RequestKind;
@@ -44,6 +45,34 @@ const OF_PAIRS: [&str; 11] = [
     "pair.serves_alone",
     "pair.set_aside",
     "pair.takes_over",
+];
+/// Seeds with a cluster every `cargo test` runs.
+const CLUSTER_BUDGET: u64 = 40;
+/// What has to happen to clusters within that.
+const OF_CLUSTERS: [&str; 23] = [
+    "cluster.address_blocked",
+    "cluster.commit",
+    "cluster.failover",
+    "cluster.fault_at_source",
+    "cluster.fault_at_target",
+    "cluster.forwarding_queue_paged",
+    "cluster.hand_over",
+    "cluster.isolation",
+    "cluster.kill",
+    "cluster.large_crossed",
+    "cluster.partition",
+    "cluster.power_loss",
+    "cluster.redelivered",
+    "cluster.resent_by_client",
+    "cluster.reset",
+    "cluster.stop",
+    "cluster.unsubscribed",
+    "crossed.by_bridge",
+    "crossed.by_redistribution",
+    "crossed.to_group",
+    "crossed.to_queue",
+    "crossed.to_subscription",
+    "crossed.two_hops",
 ];
 /// Seeds within which a planted bug has to be found, and one that shows in pages only.
 const PLANTED_BUDGET: u64 = 200;
@@ -308,6 +337,24 @@ fn pairs_under_faults_pass_and_converge() {
 }
 
 #[test]
+fn clusters_under_faults_deliver_each_message_once_and_come_to_rest() {
+    let counters = pass(cluster::FIRST_SEED, CLUSTER_BUDGET).counters;
+    let mut never = OF_CLUSTERS.to_vec();
+    never.retain(|name| counters.get(name) == 0);
+    assert!(never.is_empty(), "never happened: {never:?}");
+    for aimed in ["cluster.fault_at_source", "cluster.fault_at_target"] {
+        assert!(counters.get(aimed) >= CLUSTER_BUDGET, "{counters}");
+    }
+}
+
+#[test]
+fn a_forwarded_message_costs_the_same_bytes_in_a_larger_cluster() {
+    let [small, large] = [2, 4].map(cluster::growth::traffic);
+    assert_eq!(large.connections, 6 * small.connections);
+    assert!(large.message < small.message + 50, "{small:?} {large:?}");
+}
+
+#[test]
 fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves() {
     const LOSSES: u64 = 500_000;
     let mut counters = pass(LOSSES, 10).counters;
@@ -399,11 +446,13 @@ fn the_same_seed_is_the_same_run() {
     };
     assert_eq!(run(11), run(11));
     assert_ne!(run(11), run(12));
+    assert_eq!(run(cluster::FIRST_SEED), run(cluster::FIRST_SEED));
 }
 
 #[test]
 fn planted_bugs_are_found() {
-    for planted in Planted::ALL.into_iter().filter(|it| !it.is_of_amqp_pairs()) {
+    let has_own_test = |it: &Planted| it.is_of_amqp_pairs() || it.is_of_clusters();
+    for planted in Planted::ALL.into_iter().filter(|it| !has_own_test(it)) {
         let (first, budget) = match planted.is_in_pages() {
             true => (Limits::FIRST_SEED, PLANTED_IN_PAGES_BUDGET),
             false if planted.is_of_mqtt() => (mqtt::FIRST_SEED, PLANTED_BUDGET),
@@ -447,6 +496,31 @@ fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
                 ..Options::default()
             };
             world::run(&options).is_err_and(|failure| failure.violation.what.contains(verdict))
+        });
+        let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
+        eprintln!("{planted:?}: seed {seed}");
+        assert!(
+            seeds::run_one(seed, None).is_ok(),
+            "without the bug the seed passes"
+        );
+    }
+}
+
+#[test]
+fn planted_bugs_in_forwarding_are_found() {
+    for (planted, check) in [
+        (Planted::AcknowledgesBeforeConfirmation, "no_loss"),
+        (Planted::ChangesDuplicateIdAtFailover, "duplicates"),
+    ] {
+        let mut seeds = cluster::FIRST_SEED..cluster::FIRST_SEED + PLANTED_BUDGET;
+        let found = seeds.find(|&seed| {
+            let options = Options {
+                seed,
+                quiet: true,
+                planted: Some(planted),
+                ..Options::default()
+            };
+            world::run(&options).is_err_and(|failure| failure.violation.check == check)
         });
         let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
         eprintln!("{planted:?}: seed {seed}");

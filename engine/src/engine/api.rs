@@ -40,6 +40,18 @@ impl Engine {
         self.router.destroy_divert(name)
     }
 
+    /// The queues of other nodes that messages can be routed to, each as its name followed by its node's id, with its number
+    /// of consumers.
+    pub fn remote_queues(&self) -> impl Iterator<Item = (Arc<str>, usize)> {
+        let bindings = &self.router.cluster.bindings;
+        let first = bindings.next_after(QueueId(0));
+        let all = std::iter::successors(first, |it| bindings.next_after(it.id));
+        all.filter(|it| bindings.is_nearest(it)).map(|it| {
+            let name = it.announced.cluster_name.clone();
+            (name, it.consumers.selectors().count())
+        })
+    }
+
     /// All diverts.
     pub fn diverts(&self) -> &Diverts {
         self.router.diverts()

@@ -7,6 +7,7 @@ use std::fmt;
 use super::machine::Machine;
 use super::{CLIENTS, Phase, World, WorldEvent};
 use crate::simulator::check::{self, Violation};
+use crate::simulator::cluster;
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
@@ -84,6 +85,9 @@ pub fn replay_command(seed: u64) -> String {
 /// # Errors
 /// The broker violated a guarantee.
 pub fn run(options: &Options) -> Result<Report, Failure> {
+    if cluster::is_in(options.seed) {
+        return cluster::run(options);
+    }
     let mut world = World::new(options);
     match world.run_phases() {
         Ok(()) => Ok(Report {

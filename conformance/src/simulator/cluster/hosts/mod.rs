@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The machines of a simulated cluster and the networks between them, driven by one queue of events in virtual time.
+
+mod links;
+mod machine;
+mod replication;
+
+use std::collections::{BTreeMap, VecDeque};
+
+use bytes::Bytes;
+use hind_ha::Node;
+use hind_ha::input::Input;
+use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
+use hind_model::command::Command;
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+
+use self::links::{Links, Side};
+pub(super) use self::machine::Machine;
+use self::replication::PeerNetwork;
+use super::layout::Layout;
+use super::process::Process;
+use crate::simulator::check::Violation;
+use crate::simulator::counters::Counters;
+use crate::simulator::disk::Disk;
+use crate::simulator::planted::Planted;
+use crate::simulator::random::Random;
+use crate::simulator::settings::SEGMENT;
+use crate::simulator::trace::Trace;
+
+/// One process of a machine. Events for an earlier one are dropped.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct Incarnation {
+    machine: usize,
+    number: u64,
+}
+
+/// A scheduled event.
+#[derive(Debug)]
+enum HostEvent {
+    /// The operator starts the broker of this machine.
+    Start(usize),
+    /// A journal operation has finished.
+    Disk(Incarnation),
+    /// A page or large-message operation has finished.
+    Bulk(Incarnation),
+    /// A deadline may be due.
+    Wake(Incarnation),
+    /// The time is over in which connections may finish after their broker has stopped serving.
+    Grace(Incarnation),
+    /// The request for this link reaches its target.
+    Accept(u64),
+    /// The broker that has dialled learns that the link was accepted.
+    Connected(u64),
+    /// The time for making this link is over.
+    DialTimeout(u64),
+    /// Bytes reach one side of a link.
+    Arrive(u64, Side, Bytes),
+    /// One side of a link learns that it has ended.
+    Closed(u64, Side),
+    /// The brokers of this node try to connect to each other.
+    Pair(usize),
+    /// An event on a replication link.
+    Peer(Incarnation, PeerLink, Box<PeerEvent>),
+}
+
+/// All machines. Clients call it directly, and find the brokers' events in [`Hosts::inbox`].
+#[derive(Debug)]
+pub(super) struct Hosts {
+    /// Virtual time, in nanoseconds.
+    pub now: u64,
+    pub layout: Layout,
+    pub machines: Vec<Machine>,
+    /// Events for clients; `None` ends a connection.
+    pub inbox: VecDeque<(ConnectionId, Option<Event>)>,
+    pub random: Random,
+    pub counters: Counters,
+    pub trace: Trace,
+    events: BTreeMap<(u64, u64), HostEvent>,
+    /// Numbers events, links, connections and incarnations.
+    sequence: u64,
+    /// The machine of each client's connection.
+    clients: BTreeMap<ConnectionId, usize>,
+    links: Links,
+    /// The replication link of each node.
+    peer_networks: Vec<PeerNetwork>,
+    /// For each two machines, the time until which traffic from the first to the second is held.
+    held_until: BTreeMap<(usize, usize), u64>,
+    planted: Option<Planted>,
+}
+
+impl Hosts {
+    /// Machines with empty disks, whose brokers are not started.
+    pub fn new(layout: Layout, mut random: Random, trace: Trace, planted: Option<Planted>) -> Self {
+        let machine = |broker| Machine::new(broker, Disk::new(SEGMENT, random.fork()));
+        let machines = layout.brokers().map(machine).collect();
+        let mut hosts = Self {
+            now: 0,
+            machines,
+            inbox: VecDeque::new(),
+            random,
+            counters: Counters::default(),
+            trace,
+            events: BTreeMap::new(),
+            sequence: 0,
+            clients: BTreeMap::new(),
+            links: Links::default(),
+            peer_networks: vec![PeerNetwork::default(); layout.nodes()],
+            held_until: BTreeMap::new(),
+            planted,
+            layout,
+        };
+        for node in 0..hosts.layout.nodes() {
+            if hosts.layout.pairs[node] {
+                hosts.later(0, HostEvent::Pair(node));
+            }
+        }
+        hosts
+    }
+
+    /// Starts the broker of a machine after some nanoseconds.
+    pub fn start_after(&mut self, machine: usize, after: u64) {
+        self.later(after, HostEvent::Start(machine));
+    }
+
+    /// Runs the next event that is due by `limit`. If there is none, advances the time to `limit` and returns `false`.
+    pub fn step(&mut self, limit: u64) -> Result<bool, Violation> {
+        let Some(next) = self.events.first_entry().filter(|it| it.key().0 <= limit) else {
+            self.now = self.now.max(limit);
+            return Ok(false);
+        };
+        let ((time, _), event) = next.remove_entry();
+        self.now = time;
+        match event {
+            HostEvent::Start(machine) => self.start(machine),
+            HostEvent::Disk(of) => self.disk_finished(of, Disk::finish),
+            HostEvent::Bulk(of) => self.disk_finished(of, Disk::finish_bulk),
+            HostEvent::Wake(of) => self.wake(of),
+            HostEvent::Grace(of) => self.call(of, Process::end_connections),
+            HostEvent::Accept(link) => self.accept(link),
+            HostEvent::Connected(link) => self.connected(link),
+            HostEvent::DialTimeout(link) => self.dial_timed_out(link),
+            HostEvent::Arrive(link, side, bytes) => self.arrive(link, side, &bytes),
+            HostEvent::Closed(link, side) => self.closed(link, side),
+            HostEvent::Pair(node) => self.connect_pair(node),
+            HostEvent::Peer(of, link, event) => self.input(of, Input::Peer(link, *event)),
+        }
+        self.check().map(|()| true)
+    }
+
+    /// Reports what a broker or its disk has done wrong.
+    fn check(&mut self) -> Result<(), Violation> {
+        let mut breaches = self.machines.iter_mut().map(|it| it.disk.breach.take());
+        match breaches.find_map(|it| it) {
+            Some(breach) => Err(Violation::new("disk", breach)),
+            None => Ok(()),
+        }
+    }
+
+    /// The machine on which a node accepts clients. A broker that was superseded may not know it yet.
+    pub fn active(&self, node: usize) -> Option<usize> {
+        let of_node = self.machines.iter().enumerate();
+        let of_node = of_node.filter(|(_, it)| it.broker.node == node && it.serves());
+        of_node
+            .max_by_key(|(_, it)| it.open_since)
+            .map(|(at, _)| at)
+    }
+
+    /// The active broker of a node.
+    pub fn node(&self, node: usize) -> Option<&Node> {
+        let process = self.machines[self.active(node)?].process.as_ref();
+        process.map(Process::node)
+    }
+
+    /// Connects a client to the active broker of a node.
+    pub fn connect(&mut self, node: usize) -> Option<ConnectionId> {
+        let machine = self.active(node)?;
+        let id = ConnectionId(2 * self.next_number());
+        self.clients.insert(id, machine);
+        self.input(self.incarnation(machine), Input::Connected(id));
+        Some(id)
+    }
+
+    /// Passes a client's commands to its broker, unless the connection has ended.
+    pub fn submit(&mut self, id: ConnectionId, commands: Vec<Command>) {
+        if let Some(&machine) = self.clients.get(&id) {
+            self.input(self.incarnation(machine), Input::Client(id, commands));
+        }
+    }
+
+    pub fn disconnect(&mut self, id: ConnectionId) {
+        if let Some(machine) = self.clients.remove(&id) {
+            self.input(self.incarnation(machine), Input::Disconnected(id));
+        }
+    }
+
+    /// Holds all traffic from one machine to another until this time.
+    pub fn hold(&mut self, from: usize, to: usize, until: u64) {
+        let held = self.held_until.entry((from, to)).or_default();
+        *held = until.max(*held);
+    }
+
+    /// When something that is sent now leaves for its target.
+    fn departure(&self, from: usize, to: usize) -> u64 {
+        let held = self.held_until.get(&(from, to));
+        held.map_or(self.now, |until| self.now.max(*until))
+    }
+
+    fn next_number(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
+    }
+
+    fn later(&mut self, after: u64, event: HostEvent) {
+        self.at(self.now + after, event);
+    }
+
+    fn at(&mut self, time: u64, event: HostEvent) {
+        let number = self.next_number();
+        self.events.insert((time, number), event);
+    }
+
+    /// Adds a line about a machine to the trace.
+    pub fn note(&mut self, machine: usize, what: std::fmt::Arguments<'_>) {
+        let broker = self.machines[machine].broker;
+        let side = if broker.is_backup { 'b' } else { 'p' };
+        let actor = format_args!("{side}{}", broker.node);
+        self.trace.line(self.now, actor, what);
+    }
+}

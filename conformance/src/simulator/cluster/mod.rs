@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Simulates a cluster: any number of nodes, each a single broker or a replicated pair, that forward messages to each
+//! other.
+//!
+//! ```text
+//! seed ─▶ layout ─▶ hosts: machines with a process and a disk; links that carry Core; replication links
+//!                     ▲ commands    │ events                ▲
+//!                     │             ▼                       │
+//!                   producers, consumers ─▶ model        faults
+//! ```
+//!
+//! Start reading at `run.rs`. Between nodes, the real outgoing machine talks to the real Core server machine. Clients
+//! send engine commands, because each protocol has seeds of its own.
+
+mod consumer;
+mod faults;
+pub mod growth;
+mod hosts;
+mod layout;
+mod model;
+mod places;
+mod planted;
+mod process;
+mod producer;
+mod run;
+mod session;
+mod settings;
+mod view;
+
+pub(super) use run::run;
+
+/// The first seed that simulates a cluster.
+pub const FIRST_SEED: u64 = 60_000_000;
+
+/// Whether this seed simulates a cluster.
+pub fn is_in(seed: u64) -> bool {
+    (FIRST_SEED..FIRST_SEED + 10_000_000).contains(&seed)
+}
