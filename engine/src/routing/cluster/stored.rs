@@ -17,11 +17,13 @@ use crate::turn::Turn;
 const MEMBER: &str = "member";
 
 /// Whether a message could be lost if the binding were unknown after a restart: it may be a durable subscription, or
-/// messages from a third node may name it. An anycast message of a local producer stays on this node instead.
+/// messages from a third node may name it. An anycast message of a local producer stays on this node instead, unless
+/// a grouping handler has assigned its group to that queue.
 fn must_be_stored(router: &Router, announced: &Announcement) -> bool {
     let mut connections = router.cx.settings.cluster.connections.iter();
     announced.lifetime.is_none_or(|it| it == Lifetime::Durable)
         && (announced.routing != Some(RoutingType::Anycast)
+            || router.cx.settings.cluster.grouping.is_some()
             || connections.any(|it| it.max_hops > 1))
 }
 
