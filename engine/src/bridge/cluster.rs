@@ -158,15 +158,22 @@ impl Bridges {
         };
         let (index, node) = (target.index, Arc::clone(&target.member.node_id));
         let is_announced = self.members.iter().any(|it| it.node_id == node);
-        let has_queue = router.cx.state.queues.named(&bridge.queue).is_some();
+        let queue = router.cx.state.queues.named(&bridge.queue);
+        let waiting = queue.map(|it| router.cx.state.message_count(it.id()));
+        let known = router.cluster.find_member(index, &node);
+        let known = known.and_then(|id| router.cluster.members.get(&id));
+        let is_needed = waiting.is_some_and(|it| it > 0 || known.is_some_and(|it| it.bindings > 0));
         match (bridge.control, &target.leaves) {
             (Control::Removed, _) => {}
             (Control::GivenUp, _) => router.remove_member(index, &node, turn),
             (_, Some(Some(_))) => self.remove_member(id, router, turn),
-            _ if has_queue => {}
-            // An operator has deleted the store-and-forward queue.
-            _ if is_announced => drop(router.add_member(index, &node, turn)),
-            _ => self.remove_member(id, router, turn),
+            _ if !is_announced && !is_needed => self.remove_member(id, router, turn),
+            // An operator has deleted the store-and-forward queue, to make this node forget the other's queues.
+            _ if waiting.is_none() => {
+                router.remove_member(index, &node, turn);
+                router.add_member(index, &node, turn);
+            }
+            _ => {}
         }
     }
 

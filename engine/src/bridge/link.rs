@@ -60,6 +60,8 @@ struct Attempt {
     is_ending: bool,
     is_leaving: bool,
     refusal: Option<String>,
+    /// Why it has ended, while the engine still works through the connection's commands.
+    end: Option<String>,
     /// The topology updates that preceded [`Attempt::established`].
     updates: Vec<Member>,
 }
@@ -320,6 +322,7 @@ impl Bridge {
             is_ending: false,
             is_leaving: false,
             refusal: None,
+            end: None,
             updates: Vec::new(),
         });
         Some(dial)
@@ -436,9 +439,22 @@ impl Bridge {
         }
     }
 
-    pub(super) fn closed(&mut self, forwarded: Forwarded) {
+    /// Keeps the reason for the end of an attempt whose connection the engine has not closed yet. Otherwise returns it.
+    pub(super) fn defer_end(&mut self, reason: String) -> Option<String> {
+        match &mut self.attempt {
+            Some(attempt) if attempt.connection.is_some() && self.last_connection.is_some() => {
+                attempt.end = Some(reason);
+                None
+            }
+            _ => Some(reason),
+        }
+    }
+
+    /// The engine has closed the connection. Returns the reason that [`Bridge::defer_end`] has kept.
+    pub(super) fn closed(&mut self, forwarded: Forwarded) -> Option<String> {
         self.last_connection = None;
         self.forwarded = self.forwarded.plus(forwarded);
+        self.attempt.as_mut()?.end.take()
     }
 
     /// The attempt has ended: logs that, and decides when the next one begins.

@@ -166,14 +166,22 @@ impl Bridges {
     }
 
     /// An outgoing connection is gone, and its unsettled messages are back on their queue.
-    pub(crate) fn connection_closed(&mut self, connection: ConnectionId, forwarded: Forwarded) {
-        let mut all = self.all.values_mut();
-        if let Some(bridge) = all.find(|it| it.last_connection == Some(connection)) {
-            bridge.closed(forwarded);
+    pub(crate) fn connection_closed(
+        &mut self,
+        router: &mut Router,
+        connection: ConnectionId,
+        forwarded: Forwarded,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut all = self.all.iter_mut();
+        if let Some((&id, bridge)) = all.find(|(_, it)| it.last_connection == Some(connection))
+            && let Some(reason) = bridge.closed(forwarded)
+        {
+            self.end_attempt(router, id, reason, turn);
         }
     }
 
-    /// An attempt has ended, for this reason.
+    /// The host reports the end of an attempt. It takes effect after the connection's last report, which may be deferred.
     pub(crate) fn ended(
         &mut self,
         router: &mut Router,
@@ -181,16 +189,26 @@ impl Bridges {
         reason: String,
         turn: &mut Turn<'_>,
     ) {
-        let Some(id) = self.attempts.remove(&number).filter(|_| self.is_running) else {
-            return;
-        };
-        if let Some(bridge) = self.all.get_mut(&id) {
-            bridge.ended(router, reason, turn);
-            if matches!(bridge.target, Target::Member(_)) {
-                self.review_member(id, router, turn);
-            }
+        if let Some(&id) = self.attempts.get(&number)
+            && let Some(reason) = self.all.get_mut(&id).and_then(|it| it.defer_end(reason))
+        {
+            self.end_attempt(router, id, reason, turn);
         }
-        self.reschedule();
+    }
+
+    fn end_attempt(
+        &mut self,
+        router: &mut Router,
+        id: BridgeId,
+        reason: String,
+        turn: &mut Turn<'_>,
+    ) {
+        self.attempts.retain(|_, of| *of != id);
+        if let Some(bridge) = self.all.get_mut(&id).filter(|_| self.is_running) {
+            bridge.ended(router, reason, turn);
+            self.review_member(id, router, turn);
+            self.reschedule();
+        }
     }
 
     /// A discovery group has found or lost a broker.

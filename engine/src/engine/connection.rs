@@ -147,7 +147,8 @@ impl Engine {
         }
         self.router.cx.blocks.forget(client);
         if let Some(forwarded) = self.router.cx.outgoing.remove(&client) {
-            self.bridges.connection_closed(client, forwarded);
+            self.bridges
+                .connection_closed(&mut self.router, client, forwarded, turn);
         }
     }
 

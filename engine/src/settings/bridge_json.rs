@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::settings::Factor;
-use hind_model::ha::cluster::{ClusterUser, Peers};
+use hind_model::ha::cluster::Peers;
 use hind_model::ha::connector::Connector;
 use hind_model::json::Json;
 use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::user::Credentials;
 use hind_model::selector::Selector;
-use hind_model::settings::{BridgeDeployment, DivertRouting};
+use hind_model::settings::{BridgeDeployment, ClusterSettings, DivertRouting};
 
 use super::divert_json::{headers_of, routing_of};
 
@@ -22,8 +22,8 @@ const CONCURRENCY_MAX: u32 = 256;
 pub(crate) struct References<'a> {
     pub connector: &'a dyn Fn(&str) -> Option<Connector>,
     pub discovery_group: &'a dyn Fn(&str) -> Option<Peers>,
-    /// The credentials of a bridge that names none.
-    pub cluster_user: Option<&'a ClusterUser>,
+    /// The cluster user, and the connectors of the configuration.
+    pub cluster: &'a ClusterSettings,
 }
 
 /// Reads a bridge. As in Artemis, a value may be written as text, and unknown members are ignored.
@@ -42,6 +42,7 @@ pub(crate) fn parse(json: &Json, known: &References<'_>) -> Result<BridgeDeploym
     })?;
     let bytes = |name, default| Ok::<_, String>(of.limit(name)?.unwrap_or(Some(default)));
     let ttl = of.limit("connection-ttl")?.unwrap_or(Some(60_000));
+    let peers = of.peers(known)?;
     Ok(BridgeDeployment {
         name: required("name")?,
         queue: required("queue-name")?,
@@ -49,9 +50,9 @@ pub(crate) fn parse(json: &Json, known: &References<'_>) -> Result<BridgeDeploym
         filter: filter.trim().to_owned(),
         routing: routing.unwrap_or(DivertRouting::Pass),
         headers: of.read("transformer-configuration", |it| headers_of(&nested(it)?))?,
-        peers: of.peers(known)?,
         ha: of.flag("ha")?.unwrap_or(false),
-        credentials: of.credentials(known)?,
+        credentials: of.credentials(known.cluster, &peers)?,
+        peers,
         client_id: of.text("client-id")?,
         concurrency: concurrency.unwrap_or(1),
         duplicate_detection: of.flag("use-duplicate-detection")?.unwrap_or(true),
@@ -131,19 +132,28 @@ impl Members<'_> {
         })
     }
 
-    fn credentials(self, known: &References<'_>) -> Result<Credentials, String> {
+    /// The default is the cluster user, but its password never goes to an address that management has added.
+    fn credentials(self, cluster: &ClusterSettings, peers: &Peers) -> Result<Credentials, String> {
         let (user, password) = (self.text("user")?, self.text("password")?);
         let is_named = self.0.get("user").is_some() || password.is_some();
-        Ok(match known.cluster_user.filter(|_| !is_named) {
-            Some(member) => Credentials {
-                user: Some(member.name.clone()),
-                password: Some(member.password.clone()),
+        let is_configured = match peers {
+            Peers::Static { connectors, .. } => {
+                connectors.iter().all(|it| cluster.connectors.contains(it))
+            }
+            Peers::Discovered(_) | Peers::Resolved(_) => true,
+        };
+        Ok(
+            match cluster.user.as_ref().filter(|_| is_configured && !is_named) {
+                Some(member) => Credentials {
+                    user: Some(member.name.clone()),
+                    password: Some(member.password.clone()),
+                },
+                None => Credentials {
+                    user: user.as_deref().map(str::to_owned),
+                    password: password.as_deref().map(str::to_owned),
+                },
             },
-            None => Credentials {
-                user: user.as_deref().map(str::to_owned),
-                password: password.as_deref().map(str::to_owned),
-            },
-        })
+        )
     }
 
     fn peers(self, known: &References<'_>) -> Result<Peers, String> {

@@ -119,7 +119,7 @@ fn parse(cx: &Context, json: &Json) -> Result<BridgeDeployment, String> {
             let mut groups = cluster.discovery_groups.iter();
             groups.find(|it| group_name(it) == Some(name)).cloned()
         },
-        cluster_user: cluster.user.as_ref(),
+        cluster,
     };
     bridge_json::parse(json, &references)
 }

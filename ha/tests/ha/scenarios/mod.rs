@@ -8,6 +8,7 @@ mod audit;
 mod backup_deletion;
 mod backup_lag;
 mod basics;
+mod bridges;
 mod broker;
 mod browsing;
 mod client;
