@@ -17,8 +17,8 @@ pub enum Command {
     Node(Box<node::Arguments>),
     /// Check a queue of a running broker. Exit status 0 if all checks pass, 1 if not.
     Queue(Box<queue::Arguments>),
-    /// Check that all brokers of a cluster have the same topology and that their clocks agree. Exit status 0 if so, 1
-    /// if not.
+    /// Check that all brokers of a cluster have the same topology, that their clocks agree and that their bridges work. Exit
+    /// status 0 if so, 1 if not.
     Cluster(Box<cluster::Arguments>),
 }
 
