@@ -36,12 +36,12 @@ const DELETION_BYTES_MAX: usize = 32 << 20;
 /// The [work](crate::work) of copying a message with its new properties.
 const COPY: u64 = 8;
 
-/// What decides between two values of an address. At the same time, a deletion wins, and then the publisher and the size.
+/// What decides between two values of an address. At the same time, a deletion wins, and then the publisher and the content.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Version<'a> {
     time: u64,
     is_deletion: bool,
-    content: Option<(&'a str, u64)>,
+    content: Option<(&'a str, u64, Option<&'a Bytes>)>,
 }
 
 impl<'a> Version<'a> {
@@ -51,7 +51,7 @@ impl<'a> Version<'a> {
         Self {
             time: message.timestamp,
             is_deletion,
-            content: (!is_deletion).then(|| (publisher, message.body.len())),
+            content: (!is_deletion).then(|| (publisher, message.body.len(), message.body.inline())),
         }
     }
 
