@@ -11,12 +11,14 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::message::Message;
 use hind_model::message::properties::ROUTE_TO;
+use hind_model::time::Instant;
 use smallvec::SmallVec;
 
 use super::balance::{Candidate, Sent, visit_candidates};
 use super::forward::Forwards;
 use super::grouping_handler::{REPEAT, check_decider, propose, use_assignment, withdraw};
 use super::outbound::{cluster_name, is_announced, routing_name};
+use crate::cluster::grouping::Assignment;
 use crate::cluster::notification::Lifetime;
 use crate::queue::Queue;
 use crate::queue::group::group_of;
@@ -56,6 +58,8 @@ enum Status {
     Unassigned(Arc<str>),
     /// The same, because its queue no longer exists.
     Orphaned(Arc<str>),
+    /// The group's queue is on a node that may not have announced it yet.
+    Unannounced,
     /// The message does not follow its group: the group's queue does not accept it, or the chosen one has no counterpart.
     Exempt,
 }
@@ -93,15 +97,7 @@ pub(in crate::routing) fn route_group(
     forwards
 }
 
-/// Whether a send may have to wait for the decision of another node. A forwarded message has its queues already.
-fn needs_decision(router: &Router, send: &Send) -> bool {
-    let handler = router.cx.settings.cluster.grouping.as_ref();
-    handler.is_some_and(|it| !it.is_local)
-        && is_grouped(router, &send.message)
-        && send.message.properties.get(ROUTE_TO).is_none()
-}
-
-/// On a `REMOTE` handler, proposes queues for the group of a send, and makes its connection wait if a decision is missing.
+/// Proposes queues for the group of a send, and makes its connection wait if a decision or the decided queue is not known yet.
 pub(crate) fn await_decision(
     router: &mut Router,
     from: ConnectionId,
@@ -109,12 +105,15 @@ pub(crate) fn await_decision(
     send: &Send,
     turn: &mut Turn<'_>,
 ) -> Admission {
-    if !needs_decision(router, send) {
+    // A forwarded message has its queues already.
+    if !is_grouped(router, &send.message) || send.message.properties.get(ROUTE_TO).is_some() {
         return Admission::Proceed;
     }
     let target = match router.target(from, session, send, turn) {
         Ok(target) => target,
-        Err(refusal) => return Admission::Refuse(refusal),
+        // A second check would audit the denial twice.
+        Err(denied @ Refusal::NotAuthorized { .. }) => return Admission::Refuse(denied),
+        Err(_) => return Admission::Proceed,
     };
     let mut undecided = None;
     for (index, target) in with_diverted(router, target, &send.message)
@@ -130,10 +129,10 @@ pub(crate) fn await_decision(
         };
         let choices = assign(router, sent, turn).into_iter();
         let grouping = &router.cluster.grouping;
-        let is_open = |it: &Choice| {
-            let assignment = grouping.assignments.get(&it.key);
-            !matches!(it.status, Status::Exempt)
-                && assignment.is_none_or(|it| it.decided_in != Some(grouping.epoch))
+        let is_open = |it: &Choice| match (&it.status, grouping.assignments.get(&it.key)) {
+            (Status::Exempt, _) => false,
+            (Status::Unannounced, _) | (_, None) => true,
+            (_, Some(assignment)) => assignment.decided_in != Some(grouping.epoch),
         };
         undecided = choices
             .filter(is_open)
@@ -209,7 +208,7 @@ fn assign(router: &mut Router, sent: Sent<'_>, turn: &mut Turn<'_>) -> Vec<Choic
         Some(queue) => Arc::from([queue]),
         None => router.cx.state.addresses.reach(sent.target.address),
     };
-    let choices = choose(router, sent, &reach);
+    let choices = choose(router, sent, &reach, turn.now.monotonic);
     router
         .cx
         .state
@@ -223,18 +222,18 @@ fn assign(router: &mut Router, sent: Sent<'_>, turn: &mut Turn<'_>) -> Vec<Choic
                 withdraw(router, key, turn);
                 propose(router, key, queue.clone(), turn);
             }
-            Status::Exempt => {}
+            Status::Unannounced | Status::Exempt => {}
         }
     }
     choices
 }
 
-fn choose(router: &Router, sent: Sent<'_>, reach: &[QueueId]) -> Vec<Choice> {
+fn choose(router: &Router, sent: Sent<'_>, reach: &[QueueId], now: Instant) -> Vec<Choice> {
     let (cx, group) = (&router.cx, group_of(sent.message).unwrap_or_default());
     let mut choices = Vec::new();
     visit_candidates(router, sent, |all| {
         let key = (&*group, &*all.key.1);
-        choices.extend(choose_among(router, key, &all.queues, || {
+        choices.extend(choose_among(router, key, &all.queues, now, || {
             all.pick(router, sent)
         }));
     });
@@ -254,7 +253,10 @@ fn choose(router: &Router, sent: Sent<'_>, reach: &[QueueId]) -> Vec<Choice> {
         }
     }
     for ((name, _), queues) in alone {
-        let is_consumed = |it: &&Candidate<'_>| matches!(it, Candidate::Local(queue) if !queue.consumers.is_empty());
+        let is_consumed = |it: &&Candidate<'_>| match it {
+            Candidate::Local(queue) => !queue.consumers.is_empty(),
+            Candidate::Remote(_) => false,
+        };
         let first = router.cluster.grouping.assignments.count() % queues.len();
         let in_turn = queues[first..].iter().chain(&queues[..first]);
         let pick = || {
@@ -264,7 +266,7 @@ fn choose(router: &Router, sent: Sent<'_>, reach: &[QueueId]) -> Vec<Choice> {
                 .or(queues.get(first))
                 .copied()
         };
-        choices.extend(choose_among(router, (&group, name), &queues, pick));
+        choices.extend(choose_among(router, (&group, name), &queues, now, pick));
     }
     choices
 }
@@ -279,6 +281,7 @@ fn choose_among<'a>(
     router: &'a Router,
     (group, routing_name): (&str, &str),
     candidates: &[Candidate<'a>],
+    now: Instant,
     pick: impl FnOnce() -> Option<Candidate<'a>>,
 ) -> Option<Choice> {
     let (cx, cluster) = (&router.cx, &router.cluster);
@@ -287,7 +290,8 @@ fn choose_among<'a>(
         Candidate::Local(queue) => queue.id(),
         Candidate::Remote(binding) => binding.id,
     };
-    let assigned = cluster.grouping.assignments.get(&key).map(|it| {
+    let assignment = cluster.grouping.assignments.get(&key);
+    let assigned = assignment.map(|it| {
         let local = it
             .queue
             .strip_suffix(&*cx.node_id)
@@ -313,6 +317,9 @@ fn choose_among<'a>(
             let status = match assigned {
                 Some(Some(_)) => Status::Exempt,
                 _ if is_private_subscription(candidates) => Status::Exempt,
+                _ if assignment.is_some_and(|it| may_be_announced(router, it, now)) => {
+                    Status::Unannounced
+                }
                 Some(None) => Status::Orphaned(name),
                 None => Status::Unassigned(name),
             };
@@ -328,6 +335,28 @@ fn choose_among<'a>(
         key,
         status,
     })
+}
+
+/// Whether an assigned queue that is unknown here may still be announced: after a start, the members' lists arrive later than the
+/// first sends, and a decision can overtake the notification of a new queue.
+fn may_be_announced(router: &Router, assignment: &Assignment, now: Instant) -> bool {
+    let is_on = |node_id: &str| assignment.queue.ends_with(node_id);
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    let Some(handler) = handler.filter(|_| !is_on(&router.cx.node_id)) else {
+        return false;
+    };
+    let mut members = router.cluster.members.values();
+    let has_listed =
+        members.any(|it| is_on(&it.node_id) && it.is_listening && it.complete == it.generation);
+    // A REMOTE handler must have time left to get a new decision.
+    let grace = if handler.is_local {
+        handler.timeout
+    } else {
+        handler.timeout / 2
+    };
+    now < assignment
+        .announced
+        .after(if has_listed { grace.min(REPEAT) } else { grace })
 }
 
 /// Whether the only candidate is a non-durable subscription on another node. A topic may have thousands of them.
