@@ -157,3 +157,39 @@ impl Entries {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::security_json;
+
+    /// These texts are part of format level 2.
+    #[test]
+    fn entries_are_stored_as_settings_that_grant_nothing() {
+        for (table, key, value, name, text) in [
+            (
+                Table::Groups,
+                "g 1.q",
+                "q node",
+                "\0group\0g 1.q",
+                "@17 q node",
+            ),
+            (Table::Deletions, "a.b", "", "\0deleted\0a.b", "@17 "),
+        ] {
+            let entry = Entry {
+                id: SettingId(5),
+                table,
+                key: key.into(),
+                time: 17,
+                value: value.into(),
+            };
+            let stored = entry.setting();
+            assert_eq!(
+                (stored.kind, &*stored.name, &*stored.text),
+                (SettingKind::Security, name, text)
+            );
+            assert!(security_json::parse(text).is_err());
+            assert_eq!(Entry::read(&stored), Some(entry));
+        }
+    }
+}
