@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 use hind_engine::management::facts::LockState;
 use hind_engine::management::host::HostState;
 use hind_engine::notice::Notice;
+use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
@@ -88,6 +89,8 @@ pub struct Supervisor {
     is_disk_full: bool,
     /// The broker is stopping only because the network check failed.
     is_network_unhealthy: bool,
+    /// The node is scaling down. It has time limits of its own, and that of a stop begins afterwards.
+    is_scaling_down: bool,
     /// Notified when a graceful shutdown has no clients left, or has timed out.
     drained: Arc<Notify>,
     /// The queue that [`Supervisor::run`] serves.
@@ -141,6 +144,7 @@ impl Supervisor {
             takes_over: false,
             is_disk_full: false,
             is_network_unhealthy: false,
+            is_scaling_down: false,
             drained: Arc::default(),
             deferred: Arc::default(),
             reported: None,
@@ -173,8 +177,12 @@ impl Supervisor {
         let ending = loop {
             tokio::select! {
                 effect = deferred.next() => {
+                    let was_scaling_down = self.is_scaling_down;
                     if let Some(ending) = self.carry_out(effect).await {
                         break ending;
+                    }
+                    if was_scaling_down && let Some(deadline) = &mut stop_deadline {
+                        *deadline = tokio::time::Instant::now() + self.options.stop_timeout;
                     }
                 }
                 _ = tick(&mut watch) => self.watch(),
@@ -197,7 +205,7 @@ impl Supervisor {
                     self.request_stop(&mut stop_deadline).await;
                     self.is_network_unhealthy = true;
                 }
-                () = until(stop_deadline) => {
+                () = until(stop_deadline), if !self.is_scaling_down => {
                     server::STOP_TIMED_OUT.log(format!(
                         "The orderly stop did not complete within {:?}, so the broker exits now. Check whether the disk responds.",
                         self.options.stop_timeout
@@ -218,6 +226,12 @@ impl Supervisor {
     async fn carry_out(&mut self, effect: DeferredEffect) -> Option<Ending> {
         match effect {
             DeferredEffect::Notice(Notice::Active) => self.announce_active(),
+            DeferredEffect::Notice(notice @ Notice::ScaleDown(ScaleDownEvent::Began)) => {
+                self.is_scaling_down = true;
+                self.notice(notice);
+                self.turn_clients_away().await;
+                self.publish_acceptors();
+            }
             DeferredEffect::Notice(notice) => self.notice(notice),
             DeferredEffect::Lost(lines) => {
                 log_files::LINES_DROPPED.log(format!(
@@ -295,6 +309,9 @@ impl Supervisor {
             Notice::Identified { node_id } => {
                 // The node id is announced once for each run.
                 let _ = self.context.node_id.set(node_id.as_str().into());
+            }
+            Notice::ScaleDown(ScaleDownEvent::Done { .. } | ScaleDownEvent::Failed { .. }) => {
+                self.is_scaling_down = false
             }
             Notice::DiskFull(_) => self.is_disk_full = true,
             Notice::DiskFree(_) => self.is_disk_full = false,
@@ -430,6 +447,11 @@ impl Supervisor {
             return;
         }
         *stop_deadline = Some(tokio::time::Instant::now() + self.options.stop_timeout);
+        self.turn_clients_away().await;
+        self.context.turn.submit(Input::Operator(Operation::Stop));
+    }
+
+    async fn turn_clients_away(&mut self) {
         // Disconnected clients reconnect at once, and must not be reset in the middle of a request.
         if self.context.peers.is_configured() || self.store.is_some() {
             // The peer takes a closed port for a dead process, so the acceptors stay open. New clients are held until the peer
@@ -438,7 +460,6 @@ impl Supervisor {
         } else {
             self.acceptors.close().await;
         }
-        self.context.turn.submit(Input::Operator(Operation::Stop));
     }
 
     /// Starts a graceful shutdown (`graceful-shutdown-enabled`) at the first request to stop; a second request stops at once. A

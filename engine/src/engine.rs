@@ -11,6 +11,7 @@ mod jobs;
 mod outgoing;
 mod query;
 mod reload;
+mod scale_down;
 mod scan;
 mod send;
 mod session;
@@ -42,6 +43,7 @@ use crate::queue::Queue;
 use crate::routing::Router;
 use crate::routing::cluster::grouping_handler::start_grouping;
 use crate::routing::cluster::members::restore_members;
+use crate::scale_down::ScaleDowns;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
 use crate::session::metadata::MetadataCounts;
@@ -78,6 +80,7 @@ pub struct Engine {
     termini: Termini,
     mqtt_sessions: MqttSessions,
     bridges: Bridges,
+    scale_downs: ScaleDowns,
     management: Management,
     metadata: MetadataCounts,
     connection_names: ConnectionNames,
@@ -104,6 +107,7 @@ impl Engine {
             termini: Termini::default(),
             mqtt_sessions: MqttSessions::default(),
             bridges: Bridges::default(),
+            scale_downs: ScaleDowns::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
             scans: Scans::default(),
@@ -238,6 +242,7 @@ impl Engine {
             }
             Command::Session(id, command) => self.session_command(from, id, command, turn),
             Command::ClientSession(id, command) => self.mqtt_command(from, id, command, turn),
+            Command::Send(_, send) if self.scale_downs.ignores(&send) => {}
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => {
                 self.large.upload(&mut self.router, from, id, command, turn)

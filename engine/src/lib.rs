@@ -28,6 +28,7 @@ pub mod queue;
 mod queue_operation;
 pub mod retained;
 pub mod routing;
+mod scale_down;
 pub mod session;
 pub mod settings;
 pub mod state;

@@ -2,6 +2,7 @@
 //! Events for the broker's log. The engine does no I/O, so the host turns notices into log lines.
 
 pub mod bridge;
+pub mod scale_down;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -260,6 +261,8 @@ pub enum Notice {
     },
     /// An event of the bridge with this name.
     Bridge(Arc<str>, bridge::BridgeEvent),
+    /// An event of a scale-down.
+    ScaleDown(scale_down::ScaleDownEvent),
     /// Progress of the journal's recovery.
     Recovering {
         /// Segments read so far.

@@ -14,8 +14,8 @@ use hind_model::id::ConnectionId;
 use hind_model::outgoing::OutgoingId;
 use hind_model::time::{Instant, Now};
 
-use crate::activation::stage::Stage;
-use crate::effect::{Effects, HostCommand};
+use crate::activation::{scale_down, stage::Stage};
+use crate::effect::Effects;
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
@@ -677,8 +677,7 @@ impl Node {
             .start(durable, &mut turn(now, &mut self.storage, effects));
         self.sign(effects);
         membership::announce_standalone(self, branch.epoch, effects);
-        effects.notices.push(Notice::Active);
-        effects.doors.push(HostCommand::Open);
+        scale_down::begin_or_open(self, now, effects);
     }
 }
 

@@ -4,6 +4,7 @@
 use hind_engine::management::facts::NodeRequest;
 use hind_model::time::Now;
 
+use crate::activation::scale_down;
 use crate::effect::{Effects, HostCommand};
 use crate::members::membership;
 use crate::node::Node;
@@ -18,6 +19,8 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
         NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
         NodeRequest::Discover => membership::update_searches(node, effects),
+        NodeRequest::ScaleDown(first) => scale_down::begin(node, first.map(|it| *it), now, effects),
+        NodeRequest::ScaledDown(end) => scale_down::ended(node, end, now, effects),
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {
                 store.enable_failover_on_shutdown();

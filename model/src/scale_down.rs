@@ -47,6 +47,8 @@ pub enum Step {
 pub enum Destination {
     /// To this queue of the target.
     Queue(Arc<CreateQueue>),
+    /// The same for a queue on a wildcard address, whose messages keep their own addresses.
+    WildcardQueue(Arc<CreateQueue>),
     /// From the store-and-forward queue for the target: to the target's queues that each message names.
     Target,
     /// From the store-and-forward queue for a third node: through the target to that node's queues.
@@ -67,10 +69,8 @@ pub struct BranchMessage {
 /// Ids of one duplicate cache, oldest first.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DuplicateIds {
-    /// The address that the messages were sent to.
-    pub address: Arc<str>,
-    /// The ids are those of bridges, not of producers.
-    pub of_bridges: bool,
+    /// The address that the messages were sent to, or the name of a bridge's cache.
+    pub cache: Arc<str>,
     /// The ids.
     pub ids: Vec<Bytes>,
 }

@@ -13,3 +13,4 @@ pub mod log;
 pub(crate) mod network_check_lines;
 pub mod pair_lines;
 pub mod quota;
+mod scale_down_lines;

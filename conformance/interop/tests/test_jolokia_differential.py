@@ -49,7 +49,7 @@ INCOMPARABLE = {
 }
 # Members of results that are compared by type only, for the same reasons.
 VARYING = {"id", "messageID", "timestamp", "persistentSize"}
-UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay", "scaleDown",
+UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay",
                "startBrokerConnection", "stopBrokerConnection", "freezeReplication"}
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}

@@ -10,7 +10,7 @@ use hind_model::topology::Member;
 
 use super::endpoint::connector_at;
 use super::target::MemberTarget;
-use super::{Bridge, BridgeId, Bridges, Control, Target};
+use super::{Bridge, BridgeId, Bridges, Control, Departed, Target};
 use crate::routing::Router;
 use crate::turn::Turn;
 use crate::work::BINDING;
@@ -166,7 +166,15 @@ impl Bridges {
         match (bridge.control, &target.leaves) {
             (Control::Removed, _) => {}
             (Control::GivenUp, _) => router.remove_member(index, &node, turn),
-            (_, Some(Some(_))) => self.remove_member(id, router, turn),
+            (_, Some(Some(target))) => {
+                let (connection, target) = (index, Arc::clone(target));
+                self.departed.push(Departed {
+                    connection,
+                    node,
+                    target,
+                });
+                self.control(router, id, Control::Removed, turn);
+            }
             _ if !is_announced && !is_needed => self.remove_member(id, router, turn),
             // An operator has deleted the store-and-forward queue, to make this node forget the other's queues.
             _ if waiting.is_none() => {

@@ -13,7 +13,7 @@ const DISCOVERED_MAX: usize = 1_000;
 
 /// A broker's address, with the connector parameters that are used for it.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Endpoint {
+pub(crate) struct Endpoint {
     /// `host:port`.
     pub address: Arc<str>,
     pub parameters: Arc<[(String, String)]>,

@@ -8,6 +8,7 @@ mod deploy;
 mod endpoint;
 mod link;
 mod log;
+mod scale_down;
 mod target;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,8 +27,9 @@ use crate::turn::Turn;
 use crate::work::BINDING;
 use endpoint::Discovered;
 
-pub(crate) use endpoint::{group_name, static_connectors};
+pub(crate) use endpoint::{Endpoint, group_name, static_connectors};
 pub(crate) use link::{Bridge, Control};
+pub(crate) use scale_down::Departed;
 pub(crate) use target::Target;
 
 /// The most messages of one queue that may be sent and not durably acknowledged, over all of its bridges. The target's cache
@@ -61,6 +63,8 @@ pub(crate) struct Bridges {
     is_stale: bool,
     /// The indexes of the cluster connections that an operator has stopped.
     stopped_connections: BTreeSet<usize>,
+    /// The members that have scaled down, until their messages are redirected.
+    departed: Vec<Departed>,
     /// Whether the broker serves, and is not stopping.
     is_running: bool,
 }

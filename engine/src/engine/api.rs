@@ -140,6 +140,12 @@ impl Engine {
                 .then_some(NodeRequest::Discover),
         );
         requests.extend(self.bridges.take_requests().map(NodeRequest::Outgoing));
+        requests.extend(
+            self.scale_downs
+                .dialer
+                .take_requests()
+                .map(NodeRequest::Outgoing),
+        );
         requests
     }
 

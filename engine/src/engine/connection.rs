@@ -174,6 +174,7 @@ impl Engine {
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
         self.bridges.shut_down();
+        self.scale_downs.shut_down(&self.router.cx, turn);
         let clients = self.router.cx.clients.keys();
         turn.events
             .extend(clients.map(|client| (client, Event::Stopping)));

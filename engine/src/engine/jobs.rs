@@ -256,6 +256,12 @@ const JOBS: &[Job] = &[
         deadline: |engine, now| at_once(!engine.router.cx.expired.is_empty(), now),
         run: Engine::expire_found,
     },
+    // Scale-down: this node's own, and the messages for members that have scaled down.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.scale_downs.has_work(&engine.bridges)),
+        deadline: |engine, now| engine.scale_downs.deadline(now),
+        run: Engine::continue_scale_downs,
+    },
     // Dispatch and depaging.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),

@@ -10,12 +10,16 @@ use hind_model::outgoing::{OutgoingId, Report};
 use super::Engine;
 use crate::context::outgoing::Forwarded;
 use crate::management::bridge_deployments;
+use crate::scale_down::Dialer;
 use crate::turn::Turn;
 
 impl Engine {
     /// Reports that the attempt [`OutgoingId::Engine`] with this number has ended, or could not be made.
     pub fn outgoing_ended(&mut self, number: u64, reason: String, turn: &mut Turn<'_>) {
-        self.bridges.ended(&mut self.router, number, reason, turn);
+        match Dialer::has_made(number) {
+            true => self.scale_downs.ended(number, &reason, turn.now.monotonic),
+            false => self.bridges.ended(&mut self.router, number, reason, turn),
+        }
     }
 
     /// Reports that a discovery group has found a broker, or has lost it. A passive engine takes it too.
@@ -40,6 +44,10 @@ impl Engine {
         match id {
             // The node takes these itself.
             OutgoingId::Node(_) => {}
+            OutgoingId::Engine(number) if Dialer::has_made(number) => {
+                self.scale_downs
+                    .report(&mut self.router.cx, (number, from), *report, turn);
+            }
             OutgoingId::Engine(number) => {
                 self.bridges
                     .report(&mut self.router, (number, from), *report, turn);

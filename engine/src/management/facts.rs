@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::ha::connector::Connector;
 use hind_model::id::Ticket;
 use hind_model::outgoing;
 use hind_model::topology::Member;
@@ -51,6 +52,16 @@ pub enum Backup {
     Waiting,
 }
 
+/// How this node's scale-down has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct ScaleDownEnd {
+    /// The target has everything.
+    pub is_complete: bool,
+    /// The node has been asked to stop.
+    pub stops: bool,
+}
+
 /// A management request that the node or the host carries out, not the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NodeRequest {
@@ -62,6 +73,10 @@ pub enum NodeRequest {
     StartLock(Arc<str>),
     /// Stop the lock coordinator of this name and release its lock.
     StopLock(Arc<str>),
+    /// Hand all messages to another node and stop. This connector is tried first.
+    ScaleDown(Option<Box<Connector>>),
+    /// The scale-down has ended.
+    ScaledDown(ScaleDownEnd),
     /// Hand over to the backup and stop.
     FailOver,
     /// Add a node that has announced itself to the cluster topology.

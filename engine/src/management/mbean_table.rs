@@ -64,8 +64,8 @@ fn differences<T, U>(
         operations.partition(|it| it.takes.is_empty() && getters.contains(it.name));
     let own_methods = operations
         .iter()
-        // As in Artemis, cluster members call it by message, and JMX does not have it.
-        .filter(|it| it.name != "sendQueueInfoToQueue")
+        // As in Artemis, cluster members call these by message, and JMX does not have them.
+        .filter(|it| !["sendQueueInfoToQueue", "updateDuplicateIdCache"].contains(&it.name))
         .map(|it| format!("{}{:?}", it.name, it.takes));
     let own_getters = attributes
         .iter()

@@ -37,6 +37,8 @@ pub enum Type {
     Flag,
     /// An object.
     Map,
+    /// An array.
+    List,
 }
 
 impl Type {
@@ -46,6 +48,7 @@ impl Type {
             Self::Text => matches!(parameter, Json::Text(_)),
             Self::Number => matches!(parameter, Json::Number(_) | Json::Fraction(_)),
             Self::Flag => matches!(parameter, Json::Flag(_)),
+            Self::List => matches!(parameter, Json::List(_)),
             Self::Map => matches!(parameter, Json::Object(_)),
         }
     }

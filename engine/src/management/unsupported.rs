@@ -3,13 +3,12 @@
 
 use crate::failure::Failure;
 
-const CLUSTER: &str = "broker connections and scale-down are not supported";
+const CLUSTER: &str = "broker connections are not supported";
 const REPLICATION: &str = "to fail over, stop the active broker or call forceFailover";
 const RETENTION: &str = "journal retention is not supported";
 
 const UNSUPPORTED: &[(&str, &str)] = &[
     ("freezeReplication", REPLICATION),
-    ("scaleDown", CLUSTER),
     ("startBrokerConnection", CLUSTER),
     ("stopBrokerConnection", CLUSTER),
     ("replay", RETENTION),

@@ -276,7 +276,7 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
     }
     let crowded = cursor.crowded.first().copied();
     let crowded = crowded.filter(|_| may_depage(cx, id, Purpose::Next));
-    if let Some(page) = cursor.due_page(wall).or(crowded) {
+    if let Some(page) = cursor.due_page(queue.due_until(wall)).or(crowded) {
         let place = Place {
             page,
             ..Place::default()

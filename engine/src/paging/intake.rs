@@ -145,7 +145,9 @@ fn is_for_now(
         Purpose::Due => is_due(cx, pass, place, message, mark),
         Purpose::Search if searching_consumer(cx, pass, place.index, message).is_none() => false,
         Purpose::Search | Purpose::Next => {
-            let now = mark.scheduled <= pass.wall || may_hold_scheduled(cx, pass.queue);
+            let now = is_handed_over(cx, pass.queue)
+                || mark.scheduled <= pass.wall
+                || may_hold_scheduled(cx, pass.queue);
             if !now {
                 leave_behind(cx, pass.queue, place.page, message, mark);
             }
@@ -195,6 +197,9 @@ fn is_due(cx: &mut Context, pass: Pass, place: PagePlace, message: &Message, mar
     let queue = cx.state.queues.get(pass.queue);
     let next = queue.map_or_else(Place::default, |queue| queue.cursor.next);
     let come_to = (place.page, place.index) < (next.page, next.index);
+    if is_handed_over(cx, pass.queue) {
+        return come_to;
+    }
     if come_to && mark.scheduled <= pass.wall {
         return true;
     }
@@ -202,6 +207,11 @@ fn is_due(cx: &mut Context, pass: Pass, place: PagePlace, message: &Message, mar
     let mark = Mark { scheduled, ..mark };
     leave_behind(cx, pass.queue, place.page, message, mark);
     false
+}
+
+/// Whether all messages of the queue are due, because it is being handed to another node.
+fn is_handed_over(cx: &Context, id: QueueId) -> bool {
+    cx.state.queues.get(id).is_some_and(|it| it.is_handed_over)
 }
 
 /// Leaves a message in its page until it is due or expires.

@@ -11,6 +11,7 @@ mod dispatch_delay;
 mod exclusive;
 mod expiry;
 pub mod group;
+mod hand_over;
 mod invariants;
 mod last_value;
 pub(crate) mod listing;
@@ -121,6 +122,8 @@ pub struct Queue {
     pub(crate) internal: bool,
     /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
     pub(crate) is_unroutable: bool,
+    /// Whether its messages are being handed to another node.
+    pub(crate) is_handed_over: bool,
     /// The parsed options.
     pub options: queue_options::QueueOptions,
     /// Parsed filter; `None`: everything enters.
@@ -196,6 +199,7 @@ impl Queue {
             owner: None,
             configured: false,
             internal: false,
+            is_handed_over: false,
             is_unroutable: false,
             options: queue_options::QueueOptions::from_record(&record.options),
             filter,
@@ -429,6 +433,7 @@ impl Queue {
 
     /// Makes a held or scheduled message ready, or schedules it and returns its delivery time.
     pub(crate) fn release(&mut self, id: MessageId, wall: u64) -> Option<u64> {
+        let wall = self.due_until(wall);
         let entry = self.entries.get_mut(id)?;
         if matches!(entry.place, Place::Ready | Place::Ahead | Place::Delivering) {
             return None;
@@ -459,7 +464,8 @@ impl Queue {
     /// Releases at most `limit` scheduled messages that are due, and returns their number.
     pub(crate) fn release_due(&mut self, wall: u64, limit: usize) -> usize {
         self.expire_dispatch_delay(wall);
-        let due = self.scheduled.range(..=(wall, MessageId(u64::MAX)));
+        let until = self.due_until(wall);
+        let due = self.scheduled.range(..=(until, MessageId(u64::MAX)));
         let due: Vec<MessageId> = due.map(|(_, id)| *id).take(limit).collect();
         for id in &due {
             self.release(*id, wall);

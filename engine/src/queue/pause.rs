@@ -26,6 +26,9 @@ impl Queue {
 
     /// Whether dispatch is suspended for any reason.
     pub(crate) fn is_suspended(&self) -> bool {
-        self.record.paused || self.pauses != Pauses::default()
+        match self.is_handed_over {
+            true => self.pauses.purge || self.pauses.returning > 0,
+            false => self.record.paused || self.pauses != Pauses::default(),
+        }
     }
 }

@@ -184,5 +184,5 @@ pub(crate) fn reserve_again(
 
 /// Whether only this session's client may receive the message: QoS 2 on a shared subscription.
 pub(crate) fn is_reserved(queue: &Queue, flight: Flight) -> bool {
-    flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription()
+    flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription() && !queue.is_handed_over
 }

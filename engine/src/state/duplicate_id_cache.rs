@@ -122,6 +122,21 @@ impl DuplicateIdCaches {
         })
     }
 
+    /// The first wanted cache that has ids after this name and sequence, and those ids with their sequences.
+    pub(crate) fn after<F: Fn(&str) -> bool>(
+        &self,
+        (name, sequence): &(Arc<str>, u64),
+        is_wanted: F,
+    ) -> Option<(&Arc<str>, impl Iterator<Item = (u64, Bytes)> + use<'_, F>)> {
+        let mut caches = self.by_address.range(Arc::clone(name)..);
+        caches.find_map(|(other, cache)| {
+            let first = if other == name { sequence + 1 } else { 0 };
+            let ids = cache.by_age.range(first..);
+            let has_ids = is_wanted(other) && ids.clone().next().is_some();
+            has_ids.then(|| (other, ids.map(|(age, id)| (*age, id.clone()))))
+        })
+    }
+
     /// All entries by address and age.
     pub fn iter(&self) -> impl Iterator<Item = (&Arc<str>, u64, &Bytes)> {
         self.by_address.iter().flat_map(|(address, cache)| {

@@ -11,6 +11,7 @@ pub(crate) mod keep;
 mod large_branch;
 mod large_commit;
 mod prepare;
+pub(crate) mod scaled_down;
 pub(crate) mod withdraw;
 pub mod xa;
 

@@ -2,5 +2,6 @@
 //! The life cycle of a node: recovery, activation and shutdown.
 
 mod recovery;
+pub(crate) mod scale_down;
 mod shutdown;
 pub mod stage;

@@ -4,6 +4,7 @@
 use hind_engine::storage::request::Request;
 use hind_model::time::Now;
 
+use super::scale_down;
 use super::stage::Stage;
 use crate::effect::{Effects, HostCommand};
 use crate::identity::StopMark;
@@ -21,6 +22,9 @@ impl Node {
 
     pub(crate) fn stop(&mut self, now: Now, effects: &mut Effects) {
         match self.activation {
+            Stage::Serving if scale_down::must_precede_stop(self) => {
+                scale_down::begin(self, None, now, effects)
+            }
             Stage::Serving | Stage::Standing | Stage::Arriving { .. } | Stage::Ceased
                 if self.replication.is_some() =>
             {

@@ -69,6 +69,8 @@ pub struct Connection {
     pub(crate) reattach_state: ReattachState,
     blocked: Blocked,
     pub(crate) closing: Closing,
+    /// The node that has taken over this one's messages.
+    scaled_down_to: Option<Arc<str>>,
     is_closed: bool,
     /// The length of the input after the last read. Longer input means that the client has sent something.
     unread: usize,
@@ -96,6 +98,7 @@ impl Connection {
             reattach_state: ReattachState::None,
             blocked: Blocked::default(),
             closing: Closing::new(now.monotonic),
+            scaled_down_to: None,
             is_closed: false,
             unread: 0,
             read_at: now,
@@ -295,8 +298,8 @@ impl Connection {
             | Event::TakenOver
             | Event::Temporary(_)
             | Event::Concluded(_)
-            | Event::ScaledDown(_)
             | Event::Outgoing(_) => {}
+            Event::ScaledDown(target) => self.scaled_down_to = Some(target),
             Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {
                 self.each_session(out, Session::confirm_all);
@@ -333,12 +336,15 @@ impl Connection {
             .topology
             .as_ref()
             .and_then(|it| it.failover_candidate());
-        let notice = failover::disconnect_packet(
-            &self.node_id,
-            elsewhere,
-            &self.options.reach,
-            self.version,
-        );
+        let notice = match &self.scaled_down_to {
+            Some(target) => failover::scaled_down_packet(&self.node_id, target),
+            None => failover::disconnect_packet(
+                &self.node_id,
+                elsewhere,
+                &self.options.reach,
+                self.version,
+            ),
+        };
         send_packet(&notice, channel::CONTROL, self.version, out);
         self.is_closed = true;
         out.close = Some(Close::Orderly);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::cluster::{Reach, connector};
 use crate::codec::Version;
 use crate::codec::packet::Packet;
-use crate::codec::packet::connection::{DisconnectNotice, reason};
+use crate::codec::packet::connection::{DisconnectNotice, DisconnectV2, reason};
 
 /// The packet that precedes an orderly close. It redirects the client to `elsewhere` if its version supports that. Otherwise
 /// the reason is "scale down", which Artemis gives whenever it stops, and which makes clients look for another broker.
@@ -28,4 +28,12 @@ pub(crate) fn disconnect_packet(
         target: target.map(|connector| (node_id.into(), connector)),
     };
     notice.packet(version)
+}
+
+/// The packet that tells a member of the cluster which node has taken over this one's messages.
+pub(crate) fn scaled_down_packet(node_id: &str, target: &str) -> Packet {
+    Packet::DisconnectV2(DisconnectV2 {
+        node_id: Some(node_id.into()),
+        scale_down_node_id: Some(target.into()),
+    })
 }

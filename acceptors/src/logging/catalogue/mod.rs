@@ -22,6 +22,7 @@
 //! | `HIND52xx` | arbiters |
 //! | `HIND53xx` | network check |
 //! | `HIND54xx` | bridges |
+//! | `HIND55xx` | scale-down |
 //!
 //! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
 
@@ -64,6 +65,7 @@ pub(crate) mod network_check;
 mod page;
 pub(crate) mod pair;
 pub(crate) mod peers;
+pub(crate) mod scale_down;
 pub mod security;
 pub(crate) mod server;
 pub(crate) mod web;
@@ -86,6 +88,7 @@ pub const SUBJECTS: &[Subject] = &[
     arbiters::SUBJECT,
     network_check::SUBJECT,
     bridges::SUBJECT,
+    scale_down::SUBJECT,
 ];
 
 /// The entries about one part of the broker.

@@ -14,6 +14,7 @@ mod mqtt_sessions;
 mod node;
 mod queue_configuration;
 mod queues;
+mod scale_down;
 pub(crate) mod settings;
 mod transactions;
 
@@ -31,6 +32,7 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     connectors::OPERATIONS,
     mqtt_sessions::OPERATIONS,
     node::OPERATIONS,
+    scale_down::OPERATIONS,
     transactions::OPERATIONS,
     settings::OPERATIONS,
     diverts::OPERATIONS,

@@ -26,6 +26,8 @@ pub(super) struct QueueConfiguration {
     pub durable: Option<bool>,
     pub user: Option<String>,
     pub auto_create_address: Option<bool>,
+    /// The queue may be auto-deleted, like one that a client has caused.
+    pub auto_created: bool,
     pub options: QueueOptionsOverrides,
 }
 
@@ -84,6 +86,7 @@ impl QueueConfiguration {
             "durable" => self.durable = Some(value.flag()?),
             "user" => self.user = Some(value.text()?.to_owned()),
             "auto-create-address" => self.auto_create_address = Some(value.flag()?),
+            "auto-created" => self.auto_created = value.flag()?,
             "max-consumers" => options.max_consumers = Some(value.count()?),
             "exclusive" => options.exclusive = Some(value.flag()?),
             "group-rebalance" => options.group_rebalance = Some(value.flag()?),

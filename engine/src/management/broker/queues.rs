@@ -289,7 +289,7 @@ impl Call<'_, '_> {
             user: config.user.as_deref().unwrap_or_default().into(),
             options: config.options.clone().resolve(&settings),
             durable: config.durable.unwrap_or(true),
-            auto_created: false,
+            auto_created: config.auto_created,
         };
         Ok(self.router.create_queue(Some(self.from), new, self.turn))
     }

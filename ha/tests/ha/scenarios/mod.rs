@@ -53,6 +53,7 @@ mod resources;
 mod retained;
 mod retroactive;
 mod routing;
+mod scale_down;
 mod session_control;
 mod session_end;
 mod shared_store;

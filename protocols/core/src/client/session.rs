@@ -107,6 +107,17 @@ impl Client {
         now: Instant,
         out: &mut Segments,
     ) -> SessionChannel {
+        self.create_session_of_kind(options, false, now, out)
+    }
+
+    /// The same; with `is_xa`, for the branches of XA transactions.
+    pub(crate) fn create_session_of_kind(
+        &mut self,
+        options: SessionOptions,
+        is_xa: bool,
+        now: Instant,
+        out: &mut Segments,
+    ) -> SessionChannel {
         let session = SessionChannel(self.sessions.len());
         let takes_client_id = self.version >= CLIENT_ID_VERSION;
         let create = CreateSession {
@@ -117,9 +128,9 @@ impl Client {
             password: options.credentials.password,
             large_message_size_min: i32::try_from(options.large_message_size_min)
                 .unwrap_or(i32::MAX),
-            xa: false,
-            auto_commit_sends: !options.is_transacted,
-            auto_commit_acks: !options.is_transacted,
+            xa: is_xa,
+            auto_commit_sends: !options.is_transacted && !is_xa,
+            auto_commit_acks: !options.is_transacted && !is_xa,
             confirmation_window: -1,
             pre_acknowledge: options.pre_acknowledge,
             default_address: None,

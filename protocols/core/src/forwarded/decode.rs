@@ -79,7 +79,11 @@ pub(crate) fn large(
         let utf8 = is_plain_text(&envelope.message).then(Utf8Validator::default);
         return Ok((envelope.message, envelope.routing, Content::Stored(utf8)));
     }
-    if head.kind() == embedded::WHOLE && may_be_bridge {
+    // An Artemis node that scales down sends each duplicate cache in one request, which management needs in memory.
+    let operation = head.properties().get("_AMQ_OperationName");
+    let has_ids =
+        matches!(operation, Some(codec::Value::Text(it)) if it == *"updateDuplicateIdCache");
+    if has_ids || head.kind() == embedded::WHOLE && may_be_bridge {
         let message = convert::fixed_fields(head, address, Kind::Bytes);
         return Ok((message, None, Content::Whole(head.clone(), BytesMut::new())));
     }

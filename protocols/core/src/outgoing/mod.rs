@@ -6,6 +6,7 @@
 mod forward;
 mod link;
 mod membership;
+mod scale_down;
 
 use std::sync::Arc;
 
@@ -17,6 +18,7 @@ use crate::client::{Client, Role};
 use forward::Forwarder;
 use link::Link;
 use membership::Membership;
+use scale_down::ScaleDown;
 
 /// The settings that all outgoing connections share.
 #[derive(Clone, Debug)]
@@ -64,10 +66,11 @@ pub fn connection(
         Task::Forward(forward) => Box::new(Link::open(dial.id, client, now, out, |_| {
             Forwarder::new(&dial, Forward::clone(forward), &options, now)
         })),
-        Task::Membership | Task::ScaleDown(_) => {
-            Box::new(Link::open(dial.id, client, now, out, |cx| {
-                Membership::start(&dial.credentials, options.reach, cx)
-            }))
-        }
+        Task::ScaleDown(task) => Box::new(Link::open(dial.id, client, now, out, |cx| {
+            ScaleDown::start(&dial, (**task).clone(), &options, cx)
+        })),
+        Task::Membership => Box::new(Link::open(dial.id, client, now, out, |cx| {
+            Membership::start(&dial.credentials, options.reach, cx)
+        })),
     }
 }

@@ -11,6 +11,7 @@
 
 mod in_flight;
 mod notifications;
+mod routes;
 mod source;
 mod target;
 mod transfer;
@@ -36,7 +37,9 @@ use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::topology::ClusterTopology;
 use notifications::Notifications;
 use target::Identification;
-use transfer::Transfer;
+
+pub(super) use routes::Routes;
+pub(super) use transfer::Transfer;
 
 /// The job of [`Task::Forward`](hind_model::outgoing::Task::Forward).
 #[derive(Debug)]

@@ -13,6 +13,7 @@ use hind_model::protocol::Embedding;
 use hind_model::time::Instant;
 
 use super::in_flight::{InFlight, Sent};
+use super::routes::Routes;
 use super::source::Source;
 use crate::client::{Sequence, SessionChannel};
 use crate::codec::Packet;
@@ -32,8 +33,10 @@ const FRAMING: usize = 48;
 
 /// The forwarding of one queue over one connection.
 #[derive(Debug)]
-pub(super) struct Transfer {
+pub(in crate::outgoing) struct Transfer {
     forward: Forward,
+    /// Set in a scale-down.
+    routes: Option<Routes>,
     embedding: Option<Arc<dyn Embedding>>,
     call_timeout: Duration,
     /// `None` until the target is ready.
@@ -75,6 +78,7 @@ impl Transfer {
     pub fn new(forward: Forward, options: &Options, call_timeout: Duration) -> Self {
         Self {
             forward,
+            routes: None,
             embedding: options.embedding.clone(),
             call_timeout,
             producer: None,
@@ -99,7 +103,7 @@ impl Transfer {
         cx.client.send_packet(session, &create, &mut cx.out.bytes);
         self.producer = Some(Producer {
             session,
-            encoder: Encoder::new(&self.forward, is_hind, self.embedding.take()),
+            encoder: Encoder::new(&self.forward, is_hind, self.embedding.clone()),
             is_hind,
             window: self
                 .forward
@@ -109,6 +113,23 @@ impl Transfer {
             large: None,
             downloads: 0,
         });
+    }
+
+    /// Begins with the first queue of a scale-down, or with the next one after [`Transfer::is_finished`].
+    pub fn begin_queue(
+        &mut self,
+        session: SessionChannel,
+        forward: Forward,
+        routes: Routes,
+        cx: &mut Context<'_>,
+    ) {
+        (self.forward, self.routes, self.is_finishing) = (forward, Some(routes), false);
+        match &mut self.producer {
+            Some(it) => {
+                it.encoder = Encoder::new(&self.forward, it.is_hind, self.embedding.clone())
+            }
+            None => self.begin(session, cx),
+        }
     }
 
     pub const fn has_begun(&self) -> bool {
@@ -258,7 +279,21 @@ impl Transfer {
             producer.downloads += 1;
             let download = DownloadId(producer.downloads);
             let address = producer.encoder.address(&delivery.message);
-            match producer.encoder.encode(&delivery, download, cx.now, cx.out) {
+            let encoded = match &self.routes {
+                None => producer.encoder.encode(&delivery, download, cx.now, cx.out),
+                Some(routes) => {
+                    let route = routes.of(&delivery.message);
+                    let route = route.as_ref().map(|(header, ids)| (*header, &ids[..]));
+                    (producer.encoder).encode_routed(
+                        &delivery,
+                        route.as_slice(),
+                        download,
+                        cx.now,
+                        cx.out,
+                    )
+                }
+            };
+            match encoded {
                 Encoded::Whole(message) => {
                     let size = message.body.len() + message.head.encoded_len();
                     let out = &mut cx.out.bytes;

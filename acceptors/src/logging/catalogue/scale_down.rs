@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about scale-down.
+
+subject! {
+    "Scale-down";
+
+    DONE = AMQ221078, Info,
+        meaning: "The broker has handed its messages to another node.";
+    FAILED = AMQ222181, Error,
+        meaning: "No target was reached, or the target stopped taking messages. The remaining messages stay on this broker's \
+            disk. It stops; a backup that has just activated serves them instead.",
+        action: "Keep the data directory. Remove the cause, start the broker, and scale down again to the same target.";
+    KEPT = HIND5501, Warn,
+        meaning: "The scale-down is complete except for messages on the store-and-forward queue of a node that is no longer a \
+            member. The queues that they were meant for are unknown.",
+        action: "Start the broker, move the messages to a queue, and scale down again.";
+    REDIRECT_DELAYED = HIND5502, Warn,
+        meaning: "Another node has scaled down, and this broker cannot pass the messages that it holds for that node to the \
+            target. They stay on their store-and-forward queue, and the broker keeps trying.",
+        action: "Start the target, or remove the cause that the line names.";
+}

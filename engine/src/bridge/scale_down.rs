@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What scale-down needs of the bridges: the addresses of other nodes, the members that have scaled down, and an orderly halt.
+
+use std::sync::Arc;
+
+use hind_model::ha::cluster::Peers;
+use hind_model::topology::Member;
+
+use super::endpoint::{Endpoint, group_name, static_connectors};
+use super::{Bridges, Control, Target};
+use crate::context::Context;
+use crate::routing::Router;
+use crate::turn::Turn;
+
+/// A member that has scaled down. Its bridge is removed; its store-and-forward queue and its bindings are still there.
+#[derive(Debug)]
+pub(crate) struct Departed {
+    /// The index of its cluster connection.
+    pub connection: usize,
+    pub node: Arc<str>,
+    /// The node that has taken its messages.
+    pub target: Arc<str>,
+}
+
+impl Bridges {
+    pub(crate) fn has_departed_members(&self) -> bool {
+        !self.departed.is_empty()
+    }
+
+    pub(crate) fn take_departed_members(&mut self) -> Vec<Departed> {
+        std::mem::take(&mut self.departed)
+    }
+
+    /// Whether a node is in the topology.
+    pub(crate) fn is_announced(&self, node: &str) -> bool {
+        self.members.iter().any(|it| *it.node_id == *node)
+    }
+
+    /// The addresses of a member's brokers, or this broker's own.
+    pub(crate) fn endpoints_of_node(&self, cx: &Context, node: &str) -> Vec<Endpoint> {
+        if *cx.node_id == *node {
+            let connections = cx.settings.cluster.connections.iter();
+            return connections.map(|it| Endpoint::of(&it.connector)).collect();
+        }
+        let members = self.members.iter().filter(|it| *it.node_id == *node);
+        members.flat_map(|it| endpoints_of(cx, it)).collect()
+    }
+
+    /// The brokers that may become the target of this node: those of `<scale-down>`, and then the members if it names none, or a
+    /// group. Their order is the same after a restart.
+    pub(crate) fn scale_down_endpoints(&self, cx: &Context) -> Vec<Endpoint> {
+        let cluster = &cx.settings.cluster;
+        let settings = cluster.scale_down.as_ref();
+        let peers = settings
+            .map(|it| &it.peers)
+            .filter(|it| **it != Peers::NONE);
+        let mut all = peers.map_or_else(Vec::new, |it| self.endpoints_of_peers(cx, it));
+        if peers.is_none() || settings.is_some_and(|it| it.group_name.is_some()) {
+            all.extend(self.members.iter().flat_map(|it| endpoints_of(cx, it)));
+            let connections = cluster.connections.iter();
+            all.extend(connections.flat_map(|it| self.endpoints_of_peers(cx, &it.peers)));
+        }
+        all
+    }
+
+    fn endpoints_of_peers(&self, cx: &Context, peers: &Peers) -> Vec<Endpoint> {
+        let found = group_name(peers).into_iter();
+        let found = found.flat_map(|group| self.discovered.of(group));
+        let listed = static_connectors(peers).iter().map(Endpoint::of);
+        listed.chain(found.map(|it| announced(cx, it))).collect()
+    }
+
+    /// The messages that connected cluster bridges have yet to forward.
+    pub(crate) fn cluster_backlog(&self, cx: &Context) -> u64 {
+        let bridges = self.to_members().map(|(_, bridge, _)| bridge);
+        let connected = bridges.filter(|it| it.connected_to().is_some());
+        let queues = connected.filter_map(|it| cx.state.queues.named(&it.queue));
+        queues.map(|it| cx.state.message_count(it.id())).sum()
+    }
+
+    /// Stops the Core bridges, and the cluster bridges if `with_cluster`. Returns whether any of them still has a connection.
+    pub(crate) fn stop_all(
+        &mut self,
+        router: &mut Router,
+        with_cluster: bool,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let is_meant = |target: &Target| with_cluster || matches!(target, Target::Configured(_));
+        let running = self
+            .iter()
+            .filter(|(_, it)| is_meant(&it.target) && it.control != Control::Stopped);
+        for id in Vec::from_iter(running.map(|(id, _)| id)) {
+            self.control(router, id, Control::Stopped, turn);
+        }
+        let mut all = self.all.values();
+        all.any(|it| is_meant(&it.target) && it.last_connection.is_some())
+    }
+
+    /// Starts all bridges.
+    pub(crate) fn start_all(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        for id in Vec::from_iter(self.iter().map(|(id, _)| id)) {
+            self.control(router, id, Control::Started, turn);
+        }
+    }
+}
+
+fn endpoints_of(cx: &Context, member: &Member) -> impl Iterator<Item = Endpoint> {
+    let addresses = member.active.iter().chain(&member.backup);
+    addresses.map(|address| announced(cx, address))
+}
+
+/// An address that no connector may name gets the parameters of the cluster's connectors.
+fn announced(cx: &Context, address: &Arc<str>) -> Endpoint {
+    let cluster = &cx.settings.cluster;
+    let connection = cluster.connections.first();
+    let model = connection.map(|it| {
+        static_connectors(&it.peers)
+            .first()
+            .unwrap_or(&it.connector)
+    });
+    Endpoint::announced(
+        address,
+        &cluster.connectors,
+        model.map_or(&[], |it| &it.parameters),
+    )
+}

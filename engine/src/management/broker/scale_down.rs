@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's operations for scale-down: the one that starts it, and the one that a leaving node calls on its target.
+
+use bytes::Bytes;
+use hind_model::json::Json;
+
+use super::operation;
+use crate::failure::Failure;
+use crate::management::facts::NodeRequest;
+use crate::management::operation::Type::{List, Text};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::session::bridge_id_cache::{CACHES_MAX, is_bridge_cache, owner_prefix};
+use crate::storage::record::{DuplicateIdRecord, Record};
+
+pub(super) const OPERATIONS: &[Operation<()>] = &[
+    operation("scaleDown", &[Text], scale_down),
+    operation(
+        "updateDuplicateIdCache",
+        &[Text, List],
+        update_duplicate_ids,
+    ),
+];
+
+fn scale_down(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
+    let settings = &call.router.cx.settings;
+    let has_store =
+        settings.management.configuration.get("isSharedStore") == Some(&Json::Flag(true));
+    if has_store || call.management.epoch.is_some() {
+        return Err(Failure::new(
+            "Cannot scale down: this broker is one of a pair, whose other broker would take over",
+        ));
+    }
+    let connector = with.text(0).filter(|name| !name.is_empty()).map(|name| {
+        let found = settings
+            .cluster
+            .connectors
+            .iter()
+            .find(|it| it.name == name);
+        found
+            .cloned()
+            .ok_or_else(|| Failure::new(format!("Cannot scale down: there is no connector {name}")))
+    });
+    let request = NodeRequest::ScaleDown(connector.transpose()?.map(Box::new));
+    call.management.request_of_node(request);
+    Ok(Json::Null)
+}
+
+/// The ids of an address that does not exist are ignored. So are those of Artemis's bridges, which it garbles as text.
+fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
+    let (cx, cache) = (&mut call.router.cx, with.name(0)?);
+    if !cx.acts_as_member(call.from, call.session) {
+        return Err(Failure::new(
+            "Only the cluster user may call updateDuplicateIdCache",
+        ));
+    }
+    let Json::List(ids) = with.get(1) else {
+        return Ok(Json::Null);
+    };
+    let caches = &cx.state.duplicates;
+    let has_cache = match is_bridge_cache(&cache) {
+        true => caches.len(&cache) > 0 || caches.least_recent(owner_prefix(&cache)).0 < CACHES_MAX,
+        false => cx.state.addresses.id(&cache).is_some(),
+    };
+    let is_stored = is_bridge_cache(&cache) || cx.settings.persist_id_cache;
+    cx.state.work.spend_each(ids.len());
+    for id in ids.iter().filter(|_| has_cache).filter_map(id_of) {
+        if cx.state.duplicates.contains(&cache, &id) {
+            continue;
+        }
+        let record = Record::DuplicateId(DuplicateIdRecord {
+            address: cache.clone(),
+            id,
+            sequence: cx.new_id(call.turn),
+        });
+        match is_stored {
+            true => cx.commit(Some(call.from), &[record], true, call.turn),
+            false => cx.state.apply(&record, call.turn.storage.live()),
+        }
+    }
+    Ok(Json::Null)
+}
+
+/// Hind sends the bytes of an id as numbers. Artemis sends them as a string, and has a text id in UTF-16.
+fn id_of(written: &Json) -> Option<Bytes> {
+    if let Json::List(numbers) = written {
+        let byte = |it: &Json| u8::try_from(it.as_number()?).ok();
+        return numbers.iter().map(byte).collect();
+    }
+    let bytes = written.as_text()?.as_bytes();
+    Some(match bytes.as_chunks() {
+        (units, []) if units.iter().all(|[_, high]| *high == 0) => {
+            units.iter().map(|[low, _]| *low).collect()
+        }
+        _ => Bytes::copy_from_slice(bytes),
+    })
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The accepted connections of a node that scales down. Clients leave at once; members stay until the end, and are then told
+//! the target.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+
+use super::link::Target;
+use crate::context::Context;
+use crate::session::Client;
+use crate::turn::Turn;
+
+/// The start of the name of a cluster bridge's notification queue. The id of the bridge's node ends it.
+const NOTIFICATIONS: &str = "notif.";
+
+/// The notification queue of a connection that is a member's cluster bridge.
+fn notification_queue<'a>(cx: &'a Context, client: &Client) -> Option<&'a str> {
+    let is_member = client.sessions.values().any(|it| it.identity.is_member);
+    let own = client.temporary.iter().filter(|_| is_member);
+    let mut names = own.filter_map(|id| Some(&**cx.state.queues.get(*id)?.name()));
+    names.find(|name| name.starts_with(NOTIFICATIONS))
+}
+
+/// The connections that have a session and are no cluster bridge.
+pub(super) fn clients(cx: &Context) -> impl Iterator<Item = ConnectionId> {
+    let accepted = cx.accepted(ConnectionId::default());
+    let with_session = accepted.filter(|(_, client)| !client.sessions.is_empty());
+    with_session.filter_map(|(id, client)| notification_queue(cx, client).is_none().then_some(id))
+}
+
+/// Tells the clients that are not in `told` to leave, and returns whether any client is left.
+pub(super) fn dismiss(
+    cx: &Context,
+    told: &mut BTreeSet<ConnectionId>,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let mut is_any_left = false;
+    for client in clients(cx) {
+        is_any_left = true;
+        if told.insert(client) {
+            turn.events.push((client, Event::Stopping));
+        }
+    }
+    is_any_left
+}
+
+/// Names the target to the members. An Artemis target is not told: it would delete its store-and-forward queue for this node with
+/// the messages in it.
+pub(super) fn name_target(cx: &Context, target: &Target, turn: &mut Turn<'_>) {
+    for (id, client) in cx.accepted(ConnectionId::default()) {
+        let is_told = match notification_queue(cx, client) {
+            Some(queue) => target.is_hind || !queue.ends_with(&*target.node_id),
+            None => client.sessions.is_empty(),
+        };
+        if is_told {
+            let event = Event::ScaledDown(Arc::clone(&target.node_id));
+            turn.events.push((id, event));
+        }
+    }
+}

@@ -1,0 +1,476 @@
+// SPDX-License-Identifier: Apache-2.0
+//! This node's own scale-down, stage by stage.
+//!
+//! Every step can be repeated, so after a lost connection the stages begin again at [`Stage::Queues`].
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::ha::connector::Connector;
+use hind_model::id::{ConnectionId, PreparedId, QueueId};
+use hind_model::scale_down::{Destination, Step};
+use hind_model::time::Instant;
+
+use super::drain::Drain;
+use super::link::{Dialer, LinkState, Target, TargetLink};
+use super::steps::{self, IdPosition};
+use super::{Parts, ScaleDownEnd, clients};
+use crate::bridge::Endpoint;
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::notice::scale_down::ScaleDownEvent;
+use crate::queue::Queue;
+use crate::transaction::scaled_down::forget_handed_over;
+use crate::turn::Turn;
+
+/// No further round of addresses begins after this time without a target.
+const SEARCH: Duration = Duration::from_secs(10);
+/// How long clients may take to leave, and cluster bridges to forward another message.
+const GRACE: Duration = Duration::from_secs(5);
+/// The hand-over fails after this time without progress.
+const STALL: Duration = Duration::from_secs(60);
+/// It also fails when more connections than this are lost without a message moving.
+const LOSSES_MAX: u32 = 10;
+const LOG_PERIOD: Duration = Duration::from_secs(10);
+const TICK: Duration = Duration::from_millis(100);
+/// The most queues that one step creates.
+const QUEUES_MAX: usize = 256;
+
+/// What the scale-down waits for.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Stage {
+    /// A target. Until then nothing has changed.
+    Target,
+    /// The clients to leave, and the Core bridges to finish.
+    Clients,
+    /// The target to create the queues after this one.
+    Queues(QueueId),
+    /// The target to prepare the XA branches; it has been asked for this one.
+    Branches(Option<PreparedId>),
+    /// The target to take the producers' duplicate ids. They come early, as the producers are failing over to it.
+    ProducerIds(IdPosition),
+    /// The backlog of the queues after this one to move. Members keep sending, so that little piles up at them.
+    Backlog(QueueId),
+    /// The cluster bridges to forward what they can; they had this many messages.
+    Forwarding(u64),
+    /// All bridges to finish.
+    Bridges,
+    /// The rest of the queues after this one to move. The pass is repeated if it has found any message.
+    Rest { after: QueueId, is_repeated: bool },
+    /// The target to take the duplicate ids of bridges.
+    BridgeIds(IdPosition),
+    /// The announcement to be sent.
+    Announcement,
+    /// Nothing.
+    Ended { is_complete: bool },
+}
+
+/// This node's scale-down.
+#[derive(Debug)]
+pub(super) struct Departure {
+    stage: Stage,
+    pub link: TargetLink,
+    /// The connector that an operator has named.
+    first: Option<Connector>,
+    /// The node stops afterwards.
+    pub stops: bool,
+    /// Messages from members are no longer taken.
+    pub is_closed: bool,
+    drain: Option<Drain>,
+    dismissed: BTreeSet<ConnectionId>,
+    moved: u64,
+    branches: u64,
+    progress: Progress,
+    due: Instant,
+}
+
+/// When the hand-over last got further.
+#[derive(Debug)]
+struct Progress {
+    at: Instant,
+    /// The position in the large body that is being read.
+    chunk: u64,
+    /// The link's lost connections: at the last look, and when a message last moved.
+    losses: u32,
+    losses_at_move: u32,
+    logged: Instant,
+}
+
+impl Departure {
+    pub fn new(first: Option<Connector>, turn: &mut Turn<'_>) -> Self {
+        let now = turn.now.monotonic;
+        log(ScaleDownEvent::Began, turn);
+        Self {
+            stage: Stage::Target,
+            link: TargetLink::new(None, now),
+            first,
+            stops: false,
+            is_closed: false,
+            drain: None,
+            dismissed: BTreeSet::new(),
+            moved: 0,
+            branches: 0,
+            progress: Progress {
+                at: now,
+                chunk: 0,
+                losses: 0,
+                losses_at_move: 0,
+                logged: now,
+            },
+            due: now,
+        }
+    }
+
+    pub const fn has_ended(&self) -> bool {
+        matches!(self.stage, Stage::Ended { .. })
+    }
+
+    /// Whether the store-and-forward queues are this hand-over's too.
+    pub const fn takes_all(&self) -> bool {
+        self.is_closed && !matches!(self.stage, Stage::Forwarding(_))
+    }
+
+    pub fn due(&self) -> Option<Instant> {
+        (!self.has_ended()).then_some(self.due)
+    }
+
+    /// Takes the next steps, and returns the end if that has come now.
+    pub fn proceed(
+        &mut self,
+        parts: &mut Parts<'_>,
+        stuck: &mut Vec<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) -> Option<ScaleDownEnd> {
+        if self.has_ended() {
+            return None;
+        }
+        let now = turn.now.monotonic;
+        if self.due <= now {
+            self.due = now.after(TICK);
+            self.dismiss_clients(parts, stuck, turn);
+        }
+        self.watch(&mut parts.router.cx, turn);
+        if let Some(reason) = self.failure(&parts.router.cx, now) {
+            self.fail(reason, parts.dialer, turn);
+        } else if self.link.state == LinkState::Down {
+            self.connect(parts, now);
+        }
+        while self.link.state == LinkState::Idle && self.advance(parts, turn) {
+            self.progress.at = now;
+            if parts.router.cx.is_exhausted() {
+                self.due = now;
+                break;
+            }
+        }
+        let Stage::Ended { is_complete } = self.stage else {
+            return None;
+        };
+        if let Some(drain) = self.drain.take() {
+            drain.end(&mut parts.router.cx);
+        }
+        let stops = self.stops;
+        Some(ScaleDownEnd { is_complete, stops })
+    }
+
+    /// The broker stops serving, after the scale-down or in the middle of it.
+    pub fn shut_down(&mut self, cx: &Context, dialer: &mut Dialer, turn: &mut Turn<'_>) {
+        match (&self.stage, &self.link.target) {
+            (Stage::Ended { is_complete: true }, Some(it)) => clients::name_target(cx, it, turn),
+            (Stage::Ended { .. }, _) => {}
+            _ => self.fail("this broker is no longer active".to_owned(), dialer, turn),
+        }
+    }
+
+    fn fail(&mut self, reason: String, dialer: &mut Dialer, turn: &mut Turn<'_>) {
+        self.stage = Stage::Ended { is_complete: false };
+        self.link.close(dialer, turn);
+        let moved = self.moved;
+        log(ScaleDownEvent::Failed { reason, moved }, turn);
+    }
+
+    /// Follows the step that is under way, and the loss of its connection.
+    fn watch(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let (progress, now) = (&mut self.progress, turn.now.monotonic);
+        let moved = (self.drain.as_mut()).map_or(0, |it| it.proceed(cx, &self.link, turn));
+        self.moved += moved;
+        let machine = self.link.connection.and_then(|it| cx.clients.get(it));
+        let downloads = machine.into_iter().flat_map(|it| it.downloads.values());
+        let chunk = downloads.map(|it| it.next).sum();
+        if std::mem::replace(&mut progress.chunk, chunk) != chunk || moved > 0 {
+            progress.at = now;
+        }
+        if moved > 0 {
+            progress.losses_at_move = self.link.losses;
+        }
+        if now.since(progress.logged) >= LOG_PERIOD && self.stage != Stage::Target {
+            progress.logged = now;
+            log(ScaleDownEvent::Progress { moved: self.moved }, turn);
+        }
+        if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
+            drain.end(cx);
+        }
+        let is_lost = std::mem::replace(&mut progress.losses, self.link.losses) != self.link.losses;
+        if is_lost && !matches!(self.stage, Stage::Target | Stage::Clients) {
+            self.stage = Stage::Queues(QueueId(0));
+        }
+    }
+
+    /// Why the hand-over cannot go on, if it cannot.
+    fn failure(&self, cx: &Context, now: Instant) -> Option<String> {
+        let (idle, link) = (now.since(self.progress.at), &self.link);
+        let last_error = || link.last_error.as_deref().unwrap_or("no answer");
+        if cx.settings.cluster.user.is_none() {
+            Some("<cluster-user> and <cluster-password> have their defaults".to_owned())
+        } else if link.target.is_none()
+            && (idle >= STALL || idle >= SEARCH && link.is_between_rounds())
+        {
+            Some(format!("no target was reached ({})", last_error()))
+        } else if link.losses - self.progress.losses_at_move > LOSSES_MAX
+            || idle >= STALL && link.state == LinkState::Down
+        {
+            Some(last_error().to_owned())
+        } else {
+            let seconds = STALL.as_secs();
+            (idle >= STALL)
+                .then(|| format!("the target has taken nothing for {seconds} s; it may be full"))
+        }
+    }
+
+    fn connect(&mut self, parts: &mut Parts<'_>, now: Instant) {
+        let (cx, bridges) = (&parts.router.cx, &*parts.bridges);
+        let settings = cx.settings.cluster.scale_down.as_ref();
+        let addresses = |target: Option<&Target>| {
+            let (first, others) = match target {
+                Some(it) => (
+                    Some(it.endpoint.clone()),
+                    bridges.endpoints_of_node(cx, &it.node_id),
+                ),
+                None => (
+                    self.first.as_ref().map(Endpoint::of),
+                    bridges.scale_down_endpoints(cx),
+                ),
+            };
+            first.into_iter().chain(others).collect()
+        };
+        // The target's backup may have taken over, and need not name the group.
+        let group = settings.and_then(|it| it.group_name.clone());
+        let group = group.filter(|_| self.link.target.is_none());
+        self.link.connect((cx, parts.dialer), group, addresses, now);
+    }
+
+    /// Dismisses the clients, also those that have opened a session late, and ends [`Stage::Clients`].
+    fn dismiss_clients(
+        &mut self,
+        parts: &mut Parts<'_>,
+        stuck: &mut Vec<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.stage == Stage::Target {
+            return;
+        }
+        let has_clients = clients::dismiss(&parts.router.cx, &mut self.dismissed, turn);
+        if self.stage != Stage::Clients {
+            return;
+        }
+        let has_bridges = parts.bridges.stop_all(parts.router, false, turn);
+        let cx = &parts.router.cx;
+        let is_late = turn.now.monotonic.since(self.progress.at) >= GRACE;
+        if has_clients && is_late {
+            stuck.extend(clients::clients(cx));
+        } else if !has_clients && (!has_bridges || is_late) && cx.settlements.is_empty() {
+            self.stage = Stage::Queues(QueueId(0));
+        }
+    }
+
+    /// Orders a step, or moves to the next stage. Returns false if there is nothing to do for now.
+    fn advance(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
+        let (cx, start) = (&mut parts.router.cx, IdPosition::default);
+        cx.spend(1);
+        self.stage = match self.stage.clone() {
+            Stage::Target => self.found_target(turn),
+            Stage::Clients | Stage::Ended { .. } => return false,
+            Stage::Queues(after) => self.create_queues(cx, after, turn),
+            Stage::Branches(prepared) => self.prepare_branch(parts, prepared, turn),
+            Stage::ProducerIds(at) => (self.send_ids(cx, at, false, turn))
+                .map_or(Stage::Backlog(QueueId(0)), Stage::ProducerIds),
+            Stage::Backlog(after) => match self.drain_next(parts, after, turn) {
+                Some((queue, _)) => Stage::Backlog(queue),
+                None => {
+                    self.is_closed = true;
+                    Stage::Forwarding(u64::MAX)
+                }
+            },
+            Stage::Forwarding(before) => match parts.bridges.cluster_backlog(cx) {
+                0 => Stage::Bridges,
+                left if left < before => Stage::Forwarding(left),
+                _ if turn.now.monotonic.since(self.progress.at) >= GRACE => Stage::Bridges,
+                _ => return false,
+            },
+            Stage::Bridges => match parts.bridges.stop_all(parts.router, true, turn) {
+                true => return false,
+                false => REST,
+            },
+            Stage::Rest { after, is_repeated } => match self.drain_next(parts, after, turn) {
+                Some((after, has_messages)) => Stage::Rest {
+                    after,
+                    is_repeated: is_repeated || has_messages,
+                },
+                None if is_repeated => REST,
+                None => Stage::BridgeIds(start()),
+            },
+            Stage::BridgeIds(at) => match self.send_ids(cx, at, true, turn) {
+                Some(at) => Stage::BridgeIds(at),
+                None => {
+                    self.link.begin(cx, Step::Announce, turn);
+                    Stage::Announcement
+                }
+            },
+            Stage::Announcement => self.complete(parts, turn),
+        };
+        true
+    }
+
+    fn target(&self) -> &Target {
+        self.link
+            .target
+            .as_ref()
+            .expect("an idle link has a target")
+    }
+
+    fn found_target(&mut self, turn: &mut Turn<'_>) -> Stage {
+        let Target {
+            node_id, endpoint, ..
+        } = self.target();
+        let (target, address) = (Arc::clone(node_id), Arc::clone(&endpoint.address));
+        log(ScaleDownEvent::Connected { target, address }, turn);
+        self.due = turn.now.monotonic;
+        Stage::Clients
+    }
+
+    /// Empty durable queues are created too: a subscription must go on collecting messages.
+    fn create_queues(&mut self, cx: &mut Context, after: QueueId, turn: &mut Turn<'_>) -> Stage {
+        let queues = &cx.state.queues;
+        let all = std::iter::successors(queues.next_after(after), |it| queues.next_after(it.id()));
+        let portion = Vec::from_iter(all.take(QUEUES_MAX));
+        let Some(last) = portion.last().map(|it| it.id()) else {
+            return Stage::Branches(None);
+        };
+        let durable = portion
+            .into_iter()
+            .filter(|it| it.durable && steps::is_lasting(cx, it));
+        let step = Step::Create(durable.map(steps::definition).collect());
+        self.link.begin(cx, step, turn);
+        Stage::Queues(last)
+    }
+
+    fn prepare_branch(
+        &mut self,
+        parts: &mut Parts<'_>,
+        prepared: Option<PreparedId>,
+        turn: &mut Turn<'_>,
+    ) -> Stage {
+        if let Some(branch) = prepared {
+            forget_handed_over(parts.router, branch, turn);
+            self.branches += 1;
+        }
+        let cx = &mut parts.router.cx;
+        let in_doubt = cx
+            .state
+            .prepared
+            .of_clients()
+            .find(|(it, _)| it.heuristic.is_none());
+        let Some((id, xid)) = in_doubt.map(|(it, _)| (it.id, it.xid.clone())) else {
+            return Stage::ProducerIds(IdPosition::default());
+        };
+        let step = Step::Prepare(xid, steps::branch_messages(cx, id));
+        self.link.begin(cx, step, turn);
+        Stage::Branches(Some(id))
+    }
+
+    /// Sends the next duplicate ids, and returns their end. Artemis has no way to take those of bridges, which are binary.
+    fn send_ids(
+        &mut self,
+        cx: &mut Context,
+        mut position: IdPosition,
+        of_bridges: bool,
+        turn: &mut Turn<'_>,
+    ) -> Option<IdPosition> {
+        if of_bridges && !self.target().is_hind {
+            return None;
+        }
+        let ids = steps::next_ids(cx, &mut position, of_bridges)?;
+        self.link.begin(cx, Step::Remember(ids), turn);
+        Some(position)
+    }
+
+    /// Looks at the queue after this one, and begins to drain it if it has messages to hand over. Returns its id, and whether it has.
+    fn drain_next(
+        &mut self,
+        parts: &mut Parts<'_>,
+        after: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Option<(QueueId, bool)> {
+        let state = &parts.router.cx.state;
+        let queue = state.queues.next_after(after)?;
+        let id = queue.id();
+        let has_messages = state.message_count(id) > 0;
+        if let Some(destination) = has_messages
+            .then(|| self.destination(parts, queue))
+            .flatten()
+        {
+            self.drain = Drain::begin(
+                &mut parts.router.cx,
+                &mut self.link,
+                (id, destination),
+                turn,
+            );
+        }
+        Some((id, self.drain.is_some()))
+    }
+
+    fn destination(&self, parts: &Parts<'_>, queue: &Queue) -> Option<Destination> {
+        let (router, target) = (&*parts.router, self.target());
+        if steps::is_lasting(&router.cx, queue) {
+            return Some(steps::namesake(&router.cx, queue));
+        }
+        let mut members = router.cluster.members.iter();
+        let (id, member) = members.find(|(_, it)| it.queue == queue.id())?;
+        if !matches!(self.stage, Stage::Rest { .. }) {
+            None
+        } else if member.node_id == target.node_id {
+            Some(Destination::Target)
+        } else if target.is_hind && parts.bridges.is_announced(&member.node_id) {
+            Some(Destination::ThirdNode)
+        } else {
+            // Artemis would pass a message on to only one of its queues, and to none if that node has stopped.
+            Some(Destination::Replaced(Arc::new(steps::queues_of(
+                router, *id,
+            ))))
+        }
+    }
+
+    fn complete(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
+        let state = &parts.router.cx.state;
+        let durable = state.queues.by_id().filter(|it| it.durable);
+        let event = ScaleDownEvent::Done {
+            target: Arc::clone(&self.target().node_id),
+            moved: self.moved,
+            branches: self.branches,
+            kept: durable.map(|it| state.message_count(it.id())).sum(),
+        };
+        log(event, turn);
+        self.link.close(parts.dialer, turn);
+        Stage::Ended { is_complete: true }
+    }
+}
+
+/// The beginning of a pass over the rest.
+const REST: Stage = Stage::Rest {
+    after: QueueId(0),
+    is_repeated: false,
+};
+
+fn log(event: ScaleDownEvent, turn: &mut Turn<'_>) {
+    turn.notices.push(Notice::ScaleDown(event));
+}

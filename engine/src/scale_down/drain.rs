@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The step that empties one queue.
+
+use std::sync::Arc;
+
+use hind_model::id::QueueId;
+use hind_model::outgoing::Order;
+use hind_model::scale_down::{Destination, Step};
+
+use super::link::TargetLink;
+use crate::context::Context;
+use crate::paging::non_destructive::restart_depaging;
+use crate::turn::Turn;
+
+/// A queue that the link's machine consumes from.
+#[derive(Debug)]
+pub(super) struct Drain {
+    queue: QueueId,
+    /// The queue's count of acknowledged messages at the last look.
+    acknowledged: u64,
+    /// How many more messages are waited for, at most.
+    left: u64,
+    is_finishing: bool,
+}
+
+impl Drain {
+    /// Begins the step. It takes the messages that the queue has now, so that it ends even if more keep arriving.
+    pub fn begin(
+        cx: &mut Context,
+        link: &mut TargetLink,
+        (id, destination): (QueueId, Destination),
+        turn: &mut Turn<'_>,
+    ) -> Option<Self> {
+        // The former consumers of a non-destructive queue have moved its cursor past messages that are still there.
+        restart_depaging(cx, id);
+        let left = cx.state.message_count(id);
+        let queue = cx.state.queues.get_mut(id)?;
+        queue.cursor.read_before = None;
+        queue.begin_hand_over();
+        let examined = queue.release_reserved();
+        let (name, acknowledged) = (Arc::clone(queue.name()), queue.counters.acknowledged);
+        cx.state.work.spend_each(examined);
+        link.begin(cx, Step::Drain(name, destination), turn);
+        Some(Self {
+            queue: id,
+            acknowledged,
+            left,
+            is_finishing: false,
+        })
+    }
+
+    /// Releases scheduled messages, and ends the step when its messages have left. Returns how many have since the last call.
+    pub fn proceed(&mut self, cx: &mut Context, link: &TargetLink, turn: &mut Turn<'_>) -> u64 {
+        let portion = cx.state.work.portion();
+        let mut moved = 0;
+        if let Some(queue) = cx.state.queues.get_mut(self.queue) {
+            let before = std::mem::replace(&mut self.acknowledged, queue.counters.acknowledged);
+            moved = self.acknowledged.saturating_sub(before);
+            let released = queue.release_due(turn.now.wall, portion);
+            if released > 0 {
+                cx.state.work.spend_each(2 * released);
+                cx.mark_dirty(self.queue);
+            }
+        }
+        self.left = self.left.saturating_sub(moved);
+        let is_over = self.left == 0 || cx.state.message_count(self.queue) == 0;
+        if is_over && !std::mem::replace(&mut self.is_finishing, true) {
+            link.order(cx, Order::Finish, turn);
+        }
+        moved
+    }
+
+    /// The step is done, or its connection is gone.
+    pub fn end(self, cx: &mut Context) {
+        if let Some(queue) = cx.state.queues.get_mut(self.queue) {
+            queue.end_hand_over();
+        }
+    }
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Scale-down: a node that leaves hands all its messages to another one, the target (manual, chapter High Availability).
+//!
+//! [`Departure`] is this node's own. A [`Redirect`] sends the messages that wait here for another node to that node's target.
+//! Both order [steps](hind_model::scale_down::Step) from the machine of one outgoing connection, through which the messages pass.
+
+mod clients;
+mod departure;
+mod drain;
+mod link;
+mod redirect;
+mod steps;
+
+use hind_model::command::Send;
+use hind_model::event::Event;
+use hind_model::ha::connector::Connector;
+use hind_model::id::ConnectionId;
+use hind_model::outgoing::Report;
+use hind_model::time::{Instant, Now};
+
+use crate::bridge::Bridges;
+use crate::context::Context;
+use crate::management::facts::ScaleDownEnd;
+use crate::routing::Router;
+use crate::turn::Turn;
+use departure::Departure;
+pub(crate) use link::Dialer;
+use link::TargetLink;
+use redirect::Redirect;
+
+/// The subsystems that a hand-over works with.
+struct Parts<'a> {
+    router: &'a mut Router,
+    bridges: &'a mut Bridges,
+    dialer: &'a mut Dialer,
+}
+
+/// This node's scale-down, and the redirects for other nodes.
+#[derive(Debug, Default)]
+pub(crate) struct ScaleDowns {
+    departure: Option<Box<Departure>>,
+    redirects: Vec<Redirect>,
+    pub dialer: Dialer,
+}
+
+impl ScaleDowns {
+    /// Begins this node's scale-down, unless it has begun. `first` is tried before the configured targets.
+    pub fn begin(&mut self, first: Option<Connector>, stops: bool, turn: &mut Turn<'_>) {
+        let new = || Box::new(Departure::new(first, turn));
+        self.departure.get_or_insert_with(new).stops |= stops;
+    }
+
+    /// Whether this node's scale-down has begun, and has not ended.
+    pub fn is_departing(&self) -> bool {
+        self.departure.as_ref().is_some_and(|it| !it.has_ended())
+    }
+
+    /// Whether this node's scale-down has ended, and the node has not returned to serving.
+    pub fn has_departed(&self) -> bool {
+        self.departure.as_ref().is_some_and(|it| it.has_ended())
+    }
+
+    /// Whether a send is left unanswered: a member's, after the last pass has begun. The member then sends it to the target.
+    #[inline]
+    pub fn ignores(&self, send: &Send) -> bool {
+        self.departure.as_ref().is_some_and(|it| it.is_closed) && send.ticket.is_some()
+    }
+
+    pub fn has_work(&self, bridges: &Bridges) -> bool {
+        self.is_departing() || !self.redirects.is_empty() || bridges.has_departed_members()
+    }
+
+    /// When [`ScaleDowns::proceed`] is due even without an input.
+    pub fn deadline(&self, now: Now) -> Option<Instant> {
+        let departure = self.departure.as_ref().and_then(|it| it.due());
+        let redirects = self.redirects.iter().map(|it| it.due);
+        let requests = self.dialer.has_requests().then_some(now.monotonic);
+        redirects.chain(departure).chain(requests).min()
+    }
+
+    /// Takes the next steps. Returns how this node's scale-down has ended, if it has just done so. `stuck` receives the clients
+    /// that have not left in time.
+    pub fn proceed(
+        &mut self,
+        (router, bridges): (&mut Router, &mut Bridges),
+        stuck: &mut Vec<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) -> Option<ScaleDownEnd> {
+        for departed in bridges.take_departed_members() {
+            let redirect = Redirect::new(departed, router, turn);
+            self.redirects.push(redirect);
+        }
+        let is_last_pass = self.departure.as_ref().is_some_and(|it| it.takes_all());
+        let dialer = &mut self.dialer;
+        let mut parts = Parts {
+            router,
+            bridges,
+            dialer,
+        };
+        self.redirects.retain_mut(|redirect| {
+            let goes_on = !is_last_pass && redirect.proceed(&mut parts, turn);
+            if !goes_on {
+                redirect.end(&mut parts, turn);
+            }
+            goes_on
+        });
+        self.departure.as_mut()?.proceed(&mut parts, stuck, turn)
+    }
+
+    /// Forgets a scale-down that has ended, so that the node can serve.
+    pub fn resume(&mut self, router: &mut Router, bridges: &mut Bridges, turn: &mut Turn<'_>) {
+        if self.departure.take_if(|it| it.has_ended()).is_some() {
+            bridges.start_all(router, turn);
+        }
+    }
+
+    /// The broker stops serving. After a complete scale-down, the members are told the target.
+    pub fn shut_down(&mut self, cx: &Context, turn: &mut Turn<'_>) {
+        for mut redirect in self.redirects.drain(..) {
+            redirect.link.hang_up(&mut self.dialer);
+        }
+        if let Some(departure) = &mut self.departure {
+            departure.shut_down(cx, &mut self.dialer, turn);
+        }
+    }
+
+    /// Handles a report about an attempt that [`Dialer::has_made`].
+    pub fn report(
+        &mut self,
+        cx: &mut Context,
+        (number, from): (u64, ConnectionId),
+        report: Report,
+        turn: &mut Turn<'_>,
+    ) {
+        match self.link_of(number) {
+            Some(link) => link.report(cx, from, report, turn),
+            None if report == Report::Opened => turn.events.push((from, Event::Stopping)),
+            None => {}
+        }
+    }
+
+    /// An attempt that [`Dialer::has_made`] has ended.
+    pub fn ended(&mut self, number: u64, reason: &str, now: Instant) {
+        if let Some(link) = self.link_of(number) {
+            link.ended(reason, now);
+        }
+    }
+
+    fn link_of(&mut self, number: u64) -> Option<&mut TargetLink> {
+        let own = self.departure.iter_mut().map(|it| &mut it.link);
+        let mut all = own.chain(self.redirects.iter_mut().map(|it| &mut it.link));
+        all.find(|link| link.attempt == Some(number))
+    }
+}

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Sends the store-and-forward queue of a member that has scaled down to that member's target, which may be this node.
+//!
+//! The messages keep their duplicate ids, so the target recognises those that the member had already taken. The member's bindings
+//! stay until the target has its queues, so that no subscription misses a message meanwhile.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::scale_down::{Destination, Step};
+use hind_model::time::Instant;
+
+use super::drain::Drain;
+use super::link::{LinkState, TargetLink};
+use super::{Parts, steps};
+use crate::bridge::Departed;
+use crate::cluster::member::{Member, MemberId};
+use crate::notice::Notice;
+use crate::notice::scale_down::ScaleDownEvent;
+use crate::routing::Router;
+use crate::turn::Turn;
+
+/// Artemis names its target before it has created its queues there, and gives up if one appears while it does.
+const HEAD_START: Duration = Duration::from_secs(3);
+/// The time in which this node hears of the target's new queues.
+const LINGER: Duration = Duration::from_secs(1);
+/// A redirect that takes longer than this is logged with its last error.
+const WARN_AFTER: Duration = Duration::from_secs(10);
+const TICK: Duration = Duration::from_millis(100);
+
+/// The redirect of one member's messages.
+#[derive(Debug)]
+pub(super) struct Redirect {
+    departed: Departed,
+    pub link: TargetLink,
+    drain: Option<Drain>,
+    moved: u64,
+    /// When the member may be forgotten; `None` until the target has been asked for its queues.
+    ends_at: Option<Instant>,
+    /// The connections that the link had lost when that was asked.
+    losses: u32,
+    warn_at: Option<Instant>,
+    pub due: Instant,
+}
+
+impl Redirect {
+    pub fn new(departed: Departed, router: &Router, turn: &Turn<'_>) -> Self {
+        let now = turn.now.monotonic;
+        let is_hind = member(router, &departed).is_some_and(|(_, it)| it.is_hind);
+        let start = if is_hind { now } else { now.after(HEAD_START) };
+        Self {
+            link: TargetLink::new(Some(Arc::clone(&departed.target)), start),
+            departed,
+            drain: None,
+            moved: 0,
+            // Hind has created all its queues at the target.
+            ends_at: is_hind.then(|| now.after(LINGER)),
+            losses: 0,
+            warn_at: Some(now.after(WARN_AFTER)),
+            due: now,
+        }
+    }
+
+    /// Takes the next step, and returns whether the redirect goes on.
+    pub fn proceed(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
+        let (router, now) = (&mut *parts.router, turn.now.monotonic);
+        self.due = now.after(TICK);
+        // A member that has come back takes its messages itself.
+        let Some((id, member)) = member(router, &self.departed).filter(|it| !it.1.is_connected)
+        else {
+            return false;
+        };
+        let queue = member.queue;
+        if let Some(drain) = &mut self.drain {
+            self.moved += drain.proceed(&mut router.cx, &self.link, turn);
+        }
+        if self.link.state == LinkState::Busy {
+            return true;
+        }
+        if let Some(drain) = self.drain.take() {
+            drain.end(&mut router.cx);
+        }
+        if std::mem::replace(&mut self.losses, self.link.losses) != self.link.losses {
+            self.ends_at = None;
+        }
+        let is_empty = router.cx.state.message_count(queue) == 0;
+        match (self.ends_at, self.link.state) {
+            (Some(end), _) if is_empty && now < end => {}
+            (Some(_), _) if is_empty => {
+                self.forget_member(router, turn);
+                return false;
+            }
+            (_, LinkState::Down) => self.connect(parts, turn),
+            (None, _) => {
+                let queues = steps::queues_of(router, id).into_values().collect();
+                self.link.begin(&mut router.cx, Step::Create(queues), turn);
+                self.ends_at = Some(now.after(LINGER));
+            }
+            (Some(_), _) => {
+                let destination = Destination::Replaced(Arc::new(steps::queues_of(router, id)));
+                self.drain =
+                    Drain::begin(&mut router.cx, &mut self.link, (queue, destination), turn);
+            }
+        }
+        true
+    }
+
+    /// Ends the redirect, complete or not.
+    pub fn end(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
+        if let Some(drain) = self.drain.take() {
+            drain.end(&mut parts.router.cx);
+        }
+        self.link.close(parts.dialer, turn);
+    }
+
+    fn connect(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
+        let (cx, now) = (&parts.router.cx, turn.now.monotonic);
+        let Departed { node, target, .. } = &self.departed;
+        if let Some(reason) = &self.link.last_error
+            && self.warn_at.take_if(|at| *at <= now).is_some()
+        {
+            turn.notices
+                .push(Notice::ScaleDown(ScaleDownEvent::RedirectDelayed {
+                    node: Arc::clone(node),
+                    target: Arc::clone(target),
+                    reason: reason.clone(),
+                }));
+        }
+        let addresses = |_: Option<&_>| parts.bridges.endpoints_of_node(cx, target);
+        self.link.connect((cx, parts.dialer), None, addresses, now);
+    }
+
+    fn forget_member(&self, router: &mut Router, turn: &mut Turn<'_>) {
+        let Departed { node, target, .. } = &self.departed;
+        router.remove_member(self.departed.connection, node, turn);
+        turn.notices
+            .push(Notice::ScaleDown(ScaleDownEvent::Redirected {
+                node: Arc::clone(node),
+                target: Arc::clone(target),
+                moved: self.moved,
+            }));
+    }
+}
+
+fn member<'a>(router: &'a Router, departed: &Departed) -> Option<(MemberId, &'a Member)> {
+    let id = router
+        .cluster
+        .find_member(departed.connection, &departed.node)?;
+    Some((id, router.cluster.members.get(&id)?))
+}
