@@ -8,6 +8,7 @@ mod connecting;
 mod consuming;
 mod driver;
 mod failing_over;
+mod forwarding;
 mod fuzz;
 mod layouts;
 mod membership;

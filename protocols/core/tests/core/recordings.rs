@@ -102,6 +102,13 @@ pub fn named(name: &str) -> Recording {
         .unwrap_or_else(|| panic!("no recording {name}"))
 }
 
+/// A recorded connection between two Artemis brokers.
+pub fn between_brokers(name: &str) -> Recording {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../conformance/tests/data/cluster");
+    let text = std::fs::read_to_string(folder.join(format!("{name}.frames")));
+    Recording::parse(name.to_owned(), &text.expect("a readable recording"))
+}
+
 fn hexadecimal(digits: &str) -> Vec<u8> {
     let digit = |digit: u8| char::from(digit).to_digit(16).expect("hexadecimal") as u8;
     let (pairs, rest) = digits.as_bytes().as_chunks::<2>();
