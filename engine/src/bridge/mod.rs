@@ -23,6 +23,7 @@ use hind_model::topology::Member;
 use crate::context::Context;
 use crate::context::outgoing::Forwarded;
 use crate::routing::Router;
+use crate::routing::cluster::members::member_stops;
 use crate::turn::Turn;
 use crate::work::BINDING;
 use endpoint::Discovered;
@@ -163,7 +164,12 @@ impl Bridges {
                     router.remote_notification(index, &node, &properties, turn);
                 }
             }
-            Report::Leaving { scale_down_to } => bridge.leaving(scale_down_to),
+            Report::Leaving { scale_down_to } => {
+                if let Some((index, node)) = bridge.served_member() {
+                    member_stops(router, index, &node);
+                }
+                bridge.leaving(scale_down_to);
+            }
             Report::LoginRefused(why) => bridge.refused(why),
             Report::StepDone => {}
         }

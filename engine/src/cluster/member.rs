@@ -7,6 +7,8 @@ use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 use hind_model::message::properties::ROUTE_TO;
 
+use super::notification::{Announcement, Lifetime};
+
 /// Identifies a [`Member`] while the broker runs; never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct MemberId(pub u64);
@@ -37,6 +39,8 @@ pub(crate) struct Member {
     pub generation: u64,
     /// The last list that was complete. Bindings of earlier generations no longer exist.
     pub complete: u64,
+    /// The last generation that ended with an orderly stop.
+    pub stopped: Option<u64>,
     /// The number of its bindings.
     pub bindings: usize,
     /// How many of them are of the current generation.
@@ -65,6 +69,7 @@ impl Member {
             is_listening: false,
             generation: 0,
             complete: 0,
+            stopped: None,
             bindings: 0,
             confirmed: 0,
             has_ignored: false,
@@ -77,6 +82,13 @@ impl Member {
         self.confirmed = 0;
         self.is_listening = true;
         self.has_ignored = false;
+    }
+
+    /// Whether the queue that it announced in this generation no longer exists.
+    pub fn has_dropped(&self, announced: &Announcement, generation: u64) -> bool {
+        let is_own = announced.distance == 0;
+        let is_volatile = announced.lifetime.is_some_and(|it| it != Lifetime::Durable);
+        generation < self.complete || is_own && is_volatile && Some(generation) <= self.stopped
     }
 
     /// Whether new anycast messages are shared with it.

@@ -254,9 +254,12 @@ fn route_to_queue(
     address: Option<Arc<str>>,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    let queue = router.cx.state.queues.get(to).filter(|queue| {
-        queue.options.enabled && !(queue.options.purge_on_no_consumers && queue.has_no_consumers())
-    });
+    let queue = router
+        .cx
+        .state
+        .queues
+        .get(to)
+        .filter(|queue| queue.is_open());
     let (Some(mut copy), Some(queue)) = (copy, queue) else {
         return Ok(None);
     };

@@ -58,14 +58,18 @@ impl Queue {
         message: &'m Message,
         publisher: impl Fn() -> Option<&'m str>,
     ) -> bool {
-        self.options.enabled
+        self.is_open()
             && !self.filter_broken
             && !self.is_unroutable
-            && !(self.options.purge_on_no_consumers && self.has_no_consumers())
             && self
                 .filter
                 .as_ref()
                 .is_none_or(|filter| filter.matches(&WithPublisher { message, publisher }))
+    }
+
+    /// Whether it is enabled, and is not a `purge-on-no-consumers` queue without consumers.
+    pub(crate) fn is_open(&self) -> bool {
+        self.options.enabled && !(self.options.purge_on_no_consumers && self.has_no_consumers())
     }
 
     /// Whether the message is from the client that this no-local subscription excludes.

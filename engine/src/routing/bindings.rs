@@ -12,6 +12,7 @@ use hind_model::security::permissions::Permission;
 
 use super::Router;
 use super::cluster::grouping_handler::note_deleted_local_queue;
+use super::cluster::members::forget_member_of;
 use super::cluster::outbound::{announce_queue, announce_removal, announcement_of};
 use super::cluster::redistribute::note_local_change;
 use super::cluster::remote_address::{adopt_address, remote_temporary};
@@ -353,6 +354,7 @@ impl Router {
             self.cx.state.remove_queue(id, turn.storage.live());
         }
         announce_removal(self, id, announced, turn);
+        forget_member_of(self, id);
         if let Some(address) = self.cx.state.addresses.get_mut(address)
             && address.queues.is_empty()
         {

@@ -193,6 +193,8 @@ fn resolve(
 /// announce that of its queues; they count as anycast, so that the message gets no second queue.
 fn routing_of(router: &Router, message: &Message, id: QueueId) -> Option<RoutingType> {
     let local = router.cx.state.queues.get(id);
+    // Other nodes do not know that a subscription takes no messages at present.
+    let local = local.filter(|it| it.is_open() || it.routing() == RoutingType::Anycast);
     let (address, routing) = local
         .map(|it| (&it.address, Some(it.routing())))
         .or_else(|| {

@@ -174,6 +174,13 @@ fn confirm_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
         binding.generation = member.generation;
         member.confirmed += 1;
     }
+    clear_consumers(router, id, turn);
+}
+
+fn clear_consumers(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    let Some(binding) = router.cluster.bindings.get_mut(id) else {
+        return;
+    };
     for selector in std::mem::take(&mut binding.consumers).selectors() {
         pass_on(router, id, CONSUMER_CLOSED, Some(&selector), turn);
     }
@@ -270,8 +277,8 @@ fn note_ignored(
     }
 }
 
-/// Continues the sweep until it or the work budget ends: removes the bindings of members that have left, and those that a
-/// member's complete list has not named.
+/// Continues the sweep until it or the work budget ends: removes the bindings of members that have left, and those that
+/// their member no longer has. It also withdraws the consumers of members whose link is down.
 pub(crate) fn continue_sweep(router: &mut Router, turn: &mut Turn<'_>) {
     while let Some(sweep) = &mut router.cluster.sweep
         && !router.cx.is_exhausted()
@@ -284,10 +291,15 @@ pub(crate) fn continue_sweep(router: &mut Router, turn: &mut Turn<'_>) {
         let (id, stores_again) = (binding.id, sweep.stores_again);
         sweep.after = id;
         let member = router.cluster.members.get(&binding.member);
-        if member.is_none_or(|member| binding.generation < member.complete) {
+        if member.is_none_or(|it| it.has_dropped(&binding.announced, binding.generation)) {
             router.cx.spend(BINDING / 2);
             remove_binding(router, id, turn);
-        } else if stores_again {
+            continue;
+        }
+        if member.is_some_and(|it| !it.is_listening) {
+            clear_consumers(router, id, turn);
+        }
+        if stores_again {
             router.cx.spend(BINDING / 2);
             store_binding(router, id, true, turn);
         }

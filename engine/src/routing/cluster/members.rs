@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Adds and removes members, and creates their store-and-forward queues.
 
+use std::ops::Bound::Included;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
@@ -61,6 +62,10 @@ impl Router {
             true => member.is_hind = is_hind,
             false => member.is_listening = false,
         }
+        // Third nodes must learn that its consumers are out of reach.
+        if !is_connected && self.cluster.feeds.iter().any(|feed| feed.max_hops > 1) {
+            self.cluster.begin_sweep(false);
+        }
         id.into_iter().for_each(|id| note_link(self, id));
     }
 
@@ -87,13 +92,32 @@ impl Router {
     }
 }
 
+/// Records that a member is stopping in order. Its non-durable queues end with it, so nothing is kept for them.
+pub(crate) fn member_stops(router: &mut Router, connection: usize, node_id: &str) {
+    let id = router.cluster.find_member(connection, node_id);
+    if let Some(member) = id.and_then(|id| router.cluster.members.get_mut(&id)) {
+        member.stopped = Some(member.generation);
+        router.cluster.begin_sweep(false);
+    }
+}
+
+/// Forgets a member that is not connected and whose store-and-forward queue an operator has deleted.
+pub(in crate::routing) fn forget_member_of(router: &mut Router, deleted: QueueId) {
+    let members = &mut router.cluster.members;
+    let before = members.len();
+    members.retain(|_, member| member.is_connected || member.queue != deleted);
+    if members.len() < before {
+        router.cluster.begin_sweep(false);
+    }
+}
+
 /// After recovery: adds a member for each store-and-forward queue of a configured cluster connection, with its stored
 /// bindings. They are then in `Router::cluster.members`, not connected.
 pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
     let settings = router.cx.settings.clone();
     let prefix = format!("{}{INFIX}", settings.cluster.internal_prefix);
-    let addresses = &router.cx.state.addresses;
-    let addresses = addresses.by_name_from(std::ops::Bound::Included(&prefix));
+    let addresses = router.cx.state.addresses.by_name_from(Included(&prefix));
+    let addresses = addresses.filter(|address| !address.queues.is_empty());
     let names = addresses.map(|address| address.record.name.clone());
     let names = Vec::from_iter(names.take_while(|name| is_store_and_forward(&settings, name)));
     for name in names {
