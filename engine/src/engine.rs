@@ -41,6 +41,7 @@ use crate::paging::Depager;
 use crate::paging::store::make_visible;
 use crate::queue::Queue;
 use crate::routing::Router;
+use crate::routing::advisory;
 use crate::routing::cluster::grouping_handler::start_grouping;
 use crate::routing::cluster::members::restore_members;
 use crate::scale_down::ScaleDowns;
@@ -260,7 +261,9 @@ impl Engine {
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::Outgoing(id, report) => self.outgoing_report(from, id, report, turn),
-            Command::Advisory(command) => self.router.advisory_command(from, command, turn),
+            Command::Advisory(command) => {
+                advisory::advisory_command(&mut self.router, from, command, turn)
+            }
             Command::Resource(session, resource, ticket) => {
                 self.router.resource(from, session, &resource, ticket, turn)
             }

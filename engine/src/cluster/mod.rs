@@ -40,14 +40,14 @@ pub(crate) struct Cluster {
     /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
     pub outbox: Vec<(Arc<str>, Arc<Message>)>,
     /// The pass over all remote bindings that is in progress.
-    pub sweep: Option<Sweep>,
+    pub review: Option<Review>,
     /// The other broker of the pair discards stored remote bindings.
     is_peer_at_level_1: bool,
 }
 
 /// A pass over all remote bindings, which removes the outdated ones.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sweep {
+pub(crate) struct Review {
     /// The last binding that was examined.
     pub after: QueueId,
     /// It also writes the stored bindings to the journal again.
@@ -64,7 +64,7 @@ impl Cluster {
             grouping: Grouping::default(),
             mqtt: SharedMqtt::default(),
             outbox: Vec::new(),
-            sweep: None,
+            review: None,
             is_peer_at_level_1: false,
         }
     }
@@ -88,11 +88,11 @@ impl Cluster {
         })
     }
 
-    /// Starts the sweep from its beginning.
-    pub fn begin_sweep(&mut self, stores_again: bool) {
-        let stores_again = stores_again || self.sweep.is_some_and(|it| it.stores_again);
+    /// Starts the review from its beginning.
+    pub fn begin_review(&mut self, stores_again: bool) {
+        let stores_again = stores_again || self.review.is_some_and(|it| it.stores_again);
         let after = QueueId(0);
-        self.sweep = Some(Sweep {
+        self.review = Some(Review {
             after,
             stores_again,
         });
@@ -103,7 +103,7 @@ impl Cluster {
     pub fn set_pair_level(&mut self, level: Level) {
         let was_at_level_1 = std::mem::replace(&mut self.is_peer_at_level_1, level == Level::FIRST);
         if was_at_level_1 && !self.is_peer_at_level_1 && !self.bindings.is_empty() {
-            self.begin_sweep(true);
+            self.begin_review(true);
         }
     }
 }

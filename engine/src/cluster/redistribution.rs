@@ -16,7 +16,7 @@ pub(crate) struct Redistribution {
     /// Queues whose local or remote consumers have changed.
     pub changed: BTreeSet<QueueId>,
     /// The queues after this one are still to be checked against changed settings.
-    pub sweep: Option<QueueId>,
+    pub scan: Option<QueueId>,
     /// Queues that wait for capacity on a member's store-and-forward queue.
     pub stalled: BTreeMap<MemberId, BTreeSet<QueueId>>,
     /// When `redistribution-delay` ends for each queue that waits for it.

@@ -24,6 +24,7 @@ use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
+use crate::routing::advisory;
 use crate::turn::Turn;
 use crate::work::BINDING;
 
@@ -225,7 +226,7 @@ impl Consumers {
         if !router.cx.is_outgoing(from) {
             router.notify_of_consumer((from, id), queue_id, None, turn);
         }
-        router.replay_advisories(queue_id, turn);
+        advisory::replay_advisories(router, queue_id, turn);
         Ok(queue_id)
     }
 }
@@ -257,7 +258,7 @@ pub(crate) fn close_consumer(
     router
         .cx
         .log_consumer(key, queue_id, Change::Closed { failed }, turn);
-    router.advise_of_closed_consumer(key, turn);
+    advisory::advise_of_closed_consumer(router, key, turn);
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;
     };

@@ -14,6 +14,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::slow_consumer::Rate;
 use crate::routing::Router;
+use crate::routing::advisory;
 use crate::turn::Turn;
 
 /// The schedule of slow consumer checks, one entry per queue.
@@ -74,7 +75,7 @@ impl Consumers {
                     expected: least.per_kilosecond(),
                     actual: rate.per_kilosecond(),
                 });
-                router.advise_of_slow_consumer(consumer, turn);
+                advisory::advise_of_slow_consumer(router, consumer, turn);
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),

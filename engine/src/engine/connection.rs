@@ -10,6 +10,7 @@ use super::Engine;
 use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::large_message::download::close_downloads;
+use crate::routing::advisory;
 use crate::routing::plugin_events::report_connection;
 use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
@@ -130,7 +131,7 @@ impl Engine {
         if !self.router.cx.clients.contains_key(client) {
             return;
         }
-        self.router.advise_of_disconnection(client, turn);
+        advisory::advise_of_disconnection(&mut self.router, client, turn);
         self.connection_names.forget(client);
         self.router.flow.forget_credit_requests(client);
         let state = self.router.cx.clients.get(client);

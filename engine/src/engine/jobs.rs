@@ -7,7 +7,7 @@ use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
 use crate::routing::cluster::grouping_handler::{expire_groups, grouping_deadline};
-use crate::routing::cluster::inbound::continue_sweep;
+use crate::routing::cluster::inbound::continue_review;
 use crate::routing::cluster::mqtt::{has_mqtt_to_share, share_mqtt};
 use crate::routing::cluster::outbound::{can_list, continue_lists};
 use crate::routing::cluster::redistribute::{has_reviews, review_queues};
@@ -210,9 +210,9 @@ const JOBS: &[Job] = &[
     },
     // Outdated bindings of cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.cluster.sweep.is_some()),
-        deadline: |engine, now| at_once(engine.router.cluster.sweep.is_some(), now),
-        run: |engine, turn| continue_sweep(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.router.cluster.review.is_some()),
+        deadline: |engine, now| at_once(engine.router.cluster.review.is_some(), now),
+        run: |engine, turn| continue_review(&mut engine.router, turn),
     },
     // Queues whose redistribution may start, change or continue.
     Job {

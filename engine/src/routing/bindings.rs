@@ -18,6 +18,7 @@ use super::cluster::redistribute::note_local_change;
 use super::cluster::remote_address::{adopt_address, remote_temporary};
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
+use crate::routing::advisory;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::Turn;
@@ -161,7 +162,7 @@ impl Router {
             self.cx.commit(from, &unit, true, turn);
         }
         if !existing.as_ref().is_some_and(|before| before.multicast) {
-            self.advise_of_address(from, &record, false, turn);
+            advisory::advise_of_address(self, from, &record, false, turn);
         }
         if existing.is_none() {
             report_address(self, &record, true, turn);
@@ -311,7 +312,7 @@ impl Router {
         self.notify_of_binding(id, true, turn);
         announce_queue(self, id, BINDING_ADDED, turn);
         note_local_change(self, id, false);
-        self.advise_of_queue(from, id, false, turn);
+        advisory::advise_of_queue(self, from, id, false, turn);
         id
     }
 
@@ -334,7 +335,7 @@ impl Router {
             }
             let event = Event::Detached(consumer, refusal.clone());
             turn.events.push((client, event));
-            self.advise_of_closed_consumer((client, consumer), turn);
+            advisory::advise_of_closed_consumer(self, (client, consumer), turn);
         }
         self.cx.clear_alarm(id);
         let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
@@ -344,7 +345,7 @@ impl Router {
             .for_each(drop);
         self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
-        self.advise_of_queue(from, id, true, turn);
+        advisory::advise_of_queue(self, from, id, true, turn);
         let announced = announcement_of(self, id);
         note_deleted_local_queue(self, id);
         if durable {
@@ -405,7 +406,7 @@ impl Router {
         if let Some(record) = record {
             self.undeploy_retroactive(&record.name, turn);
             report_address(self, &record, false, turn);
-            self.advise_of_address(from, &record, true, turn);
+            advisory::advise_of_address(self, from, &record, true, turn);
         }
     }
 

@@ -14,6 +14,7 @@ use hind_model::selector::Selector;
 use super::Router;
 use super::bindings::NewQueue;
 use super::cluster::outbound::reserve_for_feed;
+use crate::routing::advisory;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::Turn;
@@ -74,7 +75,7 @@ impl Router {
             self.end_with_last_consumer(from, id);
         } else if create.temporary {
             self.end_with_connection(from, id);
-            self.advise_of_temporary(id, turn);
+            advisory::advise_of_temporary(self, id, turn);
             let opened = self.cx.session_mut(from, session);
             if opened.is_some_and(|session| session.identity.is_member) {
                 reserve_for_feed(&mut self.cx, id);

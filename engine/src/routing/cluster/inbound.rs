@@ -47,7 +47,7 @@ impl Router {
             None if member.is_listening && properties.get(RESET_COMPLETE).is_some() => {
                 member.complete = member.generation;
                 if member.confirmed < member.bindings {
-                    self.cluster.begin_sweep(false);
+                    self.cluster.begin_review(false);
                 }
             }
             _ => {}
@@ -277,19 +277,19 @@ fn note_ignored(
     }
 }
 
-/// Continues the sweep until it or the work budget ends: removes the bindings of members that have left, and those that
+/// Continues the review until it or the work budget ends: removes the bindings of members that have left, and those that
 /// their member no longer has. It also withdraws the consumers of members whose link is down.
-pub(crate) fn continue_sweep(router: &mut Router, turn: &mut Turn<'_>) {
-    while let Some(sweep) = &mut router.cluster.sweep
+pub(crate) fn continue_review(router: &mut Router, turn: &mut Turn<'_>) {
+    while let Some(review) = &mut router.cluster.review
         && !router.cx.is_exhausted()
     {
         router.cx.spend(1);
-        let Some(binding) = router.cluster.bindings.next_after(sweep.after) else {
-            router.cluster.sweep = None;
+        let Some(binding) = router.cluster.bindings.next_after(review.after) else {
+            router.cluster.review = None;
             return;
         };
-        let (id, stores_again) = (binding.id, sweep.stores_again);
-        sweep.after = id;
+        let (id, stores_again) = (binding.id, review.stores_again);
+        review.after = id;
         let member = router.cluster.members.get(&binding.member);
         if member.is_none_or(|it| it.has_dropped(&binding.announced, binding.generation)) {
             router.cx.spend(BINDING / 2);

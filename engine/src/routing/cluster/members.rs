@@ -64,7 +64,7 @@ impl Router {
         }
         // Third nodes must learn that its consumers are out of reach.
         if !is_connected && self.cluster.feeds.iter().any(|feed| feed.max_hops > 1) {
-            self.cluster.begin_sweep(false);
+            self.cluster.begin_review(false);
         }
         id.into_iter().for_each(|id| note_link(self, id));
     }
@@ -79,7 +79,7 @@ impl Router {
         };
         resend_retained(self);
         if member.bindings > 0 {
-            self.cluster.begin_sweep(false);
+            self.cluster.begin_review(false);
         }
         let address = self.cx.state.addresses.id(&member.queue_name);
         if self.cx.state.message_count(member.queue) == 0 {
@@ -97,7 +97,7 @@ pub(crate) fn member_stops(router: &mut Router, connection: usize, node_id: &str
     let id = router.cluster.find_member(connection, node_id);
     if let Some(member) = id.and_then(|id| router.cluster.members.get_mut(&id)) {
         member.stopped = Some(member.generation);
-        router.cluster.begin_sweep(false);
+        router.cluster.begin_review(false);
     }
 }
 
@@ -107,7 +107,7 @@ pub(in crate::routing) fn forget_member_of(router: &mut Router, deleted: QueueId
     let before = members.len();
     members.retain(|_, member| member.is_connected || member.queue != deleted);
     if members.len() < before {
-        router.cluster.begin_sweep(false);
+        router.cluster.begin_review(false);
     }
 }
 

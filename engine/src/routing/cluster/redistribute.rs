@@ -61,7 +61,7 @@ pub(super) fn note_remote_change(router: &mut Router, binding: QueueId) {
 /// Notes that the address settings have changed.
 pub(crate) fn note_new_settings(router: &mut Router) {
     if !router.cluster.bindings.is_empty() {
-        router.cluster.redistribution.sweep = Some(QueueId(0));
+        router.cluster.redistribution.scan = Some(QueueId(0));
     }
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn note_new_settings(router: &mut Router) {
 pub(crate) fn has_reviews(router: &Router) -> bool {
     let redistribution = &router.cluster.redistribution;
     !redistribution.changed.is_empty()
-        || redistribution.sweep.is_some() && !router.is_deploying()
+        || redistribution.scan.is_some() && !router.is_deploying()
         || next_unstalled(router).is_some()
 }
 
@@ -95,9 +95,9 @@ fn next_to_review(router: &mut Router, now: Instant) -> Option<QueueId> {
     let due = redistribution.first_due(now);
     due.or_else(|| redistribution.changed.pop_first())
         .or_else(|| {
-            let after = redistribution.sweep.filter(|_| !is_deploying)?;
-            redistribution.sweep = router.cx.state.queues.next_after(after).map(Queue::id);
-            redistribution.sweep
+            let after = redistribution.scan.filter(|_| !is_deploying)?;
+            redistribution.scan = router.cx.state.queues.next_after(after).map(Queue::id);
+            redistribution.scan
         })
 }
 
