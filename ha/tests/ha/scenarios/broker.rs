@@ -547,10 +547,12 @@ impl Broker {
     }
 }
 
-/// The halves of a pair are not the same.
+/// The brokers of a pair differ, and so do the nodes of a cluster.
 fn seed(settings: &Settings) -> Seed {
     let backup = settings.pair.as_ref().is_some_and(|pair| !pair.primary);
-    Seed(if backup { 1 << 64 | 7 } else { 7 })
+    let connection = settings.engine.cluster.connections.first();
+    let node = connection.map_or(0, |it| u128::from(it.connector.port) << 96);
+    Seed(u128::from(backup) << 64 | node | 7)
 }
 
 pub(crate) fn describe(event: Event) -> String {

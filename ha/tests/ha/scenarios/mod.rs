@@ -13,6 +13,7 @@ mod broker;
 mod browsing;
 mod client;
 mod client_sessions;
+mod cluster;
 mod counters;
 mod damage;
 mod disk_full;
