@@ -39,13 +39,14 @@ def judge(site: Site, scenario: str) -> None:
     assert clients
     clients.finish()
     lost, ended = clients.ledger.lost(), clients.programs.ended_early
-    # A consumer that moves to another node gets its unacknowledged messages there under new ids.
-    copied = clients.copied() if scenario == "three-pairs" else []
+    copied = clients.copied()
     print(
-        f"{clients.ledger.acknowledged()} acknowledged, {sum(map(len, lost.values()))} lost, {len(copied)} forwarded twice, "
+        f"{clients.ledger.acknowledged()} acknowledged, {sum(map(len, lost.values()))} lost, {len(copied)} arrived under a second id, "
         f"{clients.ledger.twice()} delivered again, {len(ended)} clients ended early"
     )
-    assert not (lost or copied or ended), f"lost: {str(lost)[:1000]}; forwarded twice: {copied[:50]}; ended early: {ended}"
+    assert not (lost or ended), f"lost: {str(lost)[:1000]}; ended early: {ended}"
+    # In the replacement a consumer moves to another node, and gets its unacknowledged messages there under new ids.
+    assert scenario == "replacement" or not copied, f"forwarded twice: {copied[:50]}"
 
 
 def main() -> None:
