@@ -100,11 +100,12 @@ def member(own: Proxy, other: Proxy, more: str) -> Callable[[str], str]:
           <max-hops>1</max-hops><static-connectors><connector-ref>other</connector-ref></static-connectors>
         </cluster-connection></cluster-connections>{more}<acceptors>"""
     queues = "".join(f'<address name="{name}"><anycast><queue name="{name}"/></anycast></address>' for name in QUEUES)
-    return changes(
+    change: Callable[[str], str] = changes(
         lambda xml: xml.replace("<acceptors>", cluster, 1).replace("<addresses>", f"<addresses>{queues}", 1),
         address_setting("moved", redistribution_delay=0),
         acceptor_parameters("amqp", amqpMinLargeMessageSize=LARGE),
         lambda xml: xml.replace("amqpMinLargeMessageSize=102400;", ""))
+    return change
 
 
 BRIDGE = f"""<bridges><bridge name="b"><queue-name>bridge.in</queue-name><forwarding-address>bridge.out</forwarding-address>
