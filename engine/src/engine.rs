@@ -260,7 +260,7 @@ impl Engine {
                     .xa(&mut self.router, from, session, command, ticket, turn)
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
-            Command::Outgoing(id, report) => self.outgoing_report(from, id, report, turn),
+            Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
             Command::Advisory(command) => {
                 advisory::advisory_command(&mut self.router, from, command, turn)
             }

@@ -202,7 +202,7 @@ impl Node {
             }
             Input::Discovered(group, address, is_there) => {
                 self.membership.discovered(&group, &address, is_there);
-                self.engine.discovered(group, address, is_there);
+                self.engine.discovered(&group, address, is_there);
             }
             Input::Client(_, commands) if Membership::is_sender(&commands) => {
                 membership::on_link_commands(self, commands, now.monotonic, effects);

@@ -35,7 +35,7 @@ pub(super) async fn run(
         Err(error) => return report(error.to_string()),
     };
     let mut out = Outbound::default();
-    let machine = outgoing::connection(dial, options, context.clock.now(), &mut out);
+    let machine = outgoing::connection(&dial, &options, context.clock.now(), &mut out);
     let connection = Connection::dialled(Arc::clone(&context), socket, machine, out);
     let (end, closing) = connection.serve_dialled(hung_up).await;
     report(end.map_or_else(|| HUNG_UP.to_owned(), |end| reason(&end)));

@@ -23,8 +23,8 @@ impl Engine {
     }
 
     /// Reports that a discovery group has found a broker, or has lost it. A passive engine takes it too.
-    pub fn discovered(&mut self, group: Arc<str>, address: Arc<str>, is_there: bool) {
-        self.bridges.discovered(&group, address, is_there);
+    pub fn discovered(&mut self, group: &Arc<str>, address: Arc<str>, is_there: bool) {
+        self.bridges.discovered(group, address, is_there);
     }
 
     /// How each deployed Core bridge finds its target.
@@ -37,7 +37,7 @@ impl Engine {
         &mut self,
         from: ConnectionId,
         id: OutgoingId,
-        report: Box<Report>,
+        report: Report,
         turn: &mut Turn<'_>,
     ) {
         self.mark_outgoing(from);
@@ -46,11 +46,11 @@ impl Engine {
             OutgoingId::Node(_) => {}
             OutgoingId::Engine(number) if Dialer::has_made(number) => {
                 self.scale_downs
-                    .report(&mut self.router.cx, (number, from), *report, turn);
+                    .report(&mut self.router.cx, (number, from), report, turn);
             }
             OutgoingId::Engine(number) => {
                 self.bridges
-                    .report(&mut self.router, (number, from), *report, turn);
+                    .report(&mut self.router, (number, from), report, turn);
             }
         }
     }

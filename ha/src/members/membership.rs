@@ -175,8 +175,8 @@ fn on_link_report(
     match report {
         Report::Established { node_id, .. } => on_link_open(node, number, node_id, effects),
         Report::Topology(member) if is_own(node, &member) => {
-            // The other broker takes this node to have left.
-            if has_left(&member) && remote.is_some() {
+            let is_taken_to_have_left = has_left(&member) && remote.is_some();
+            if is_taken_to_have_left {
                 node.membership.links.renew(number, now, effects);
                 republish(node, effects);
             }

@@ -85,11 +85,10 @@ impl Consumer {
                 }
             }
             None if self.duty != Duty::Leave
-                && model.places[self.place].stage != Stage::Deleted =>
+                && model.places[self.place].stage != Stage::Deleted
+                && (!is_roaming || hosts.random.chance(60)) =>
             {
-                if !is_roaming || hosts.random.chance(60) {
-                    self.connect(hosts, model);
-                }
+                self.connect(hosts, model);
             }
             _ => {}
         }

@@ -119,7 +119,7 @@ impl Process {
         };
         let (attempt, mut out) = (dial.id, Outbound::default());
         let options = hind_core::outgoing::Options::default();
-        let machine = hind_core::outgoing::connection(*dial, options, now, &mut out);
+        let machine = hind_core::outgoing::connection(&dial, &options, now, &mut out);
         self.join(id, machine, Some(attempt));
         self.apply(now, id, out);
         self.pass_topology(now, id);

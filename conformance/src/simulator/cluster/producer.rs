@@ -199,11 +199,10 @@ impl Producer {
             Event::Refused(Some(UPLOADED), _) => self.uploading = None,
             Event::Done(ticket) => self.conclude(*ticket, Fate::Confirmed, hosts, model),
             Event::Refused(_, Refusal::Stopping) | Event::Stopping => self.disconnect(hosts, model),
-            Event::Refused(ticket, refusal) if is_expected(refusal) => {
-                if let Some(ticket) = ticket {
-                    self.conclude(*ticket, Fate::Refused, hosts, model);
-                }
+            Event::Refused(Some(ticket), refusal) if is_expected(refusal) => {
+                self.conclude(*ticket, Fate::Refused, hosts, model);
             }
+            Event::Refused(None, refusal) if is_expected(refusal) => {}
             // The rest of an upload whose beginning was refused.
             Event::Refused(None, Refusal::Unknown(_)) if self.uploading.is_some() => {}
             Event::Refused(_, refusal) => {

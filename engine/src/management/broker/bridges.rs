@@ -124,7 +124,7 @@ fn parse(cx: &Context, json: &Json) -> Result<BridgeDeployment, String> {
     bridge_json::parse(json, &references)
 }
 
-fn invalid(why: String) -> Failure {
+fn invalid(why: impl std::fmt::Display) -> Failure {
     Failure::new(format!("Invalid bridge configuration: {why}"))
 }
 

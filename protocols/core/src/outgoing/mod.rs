@@ -45,8 +45,8 @@ impl Default for Options {
 ///
 /// The machine reports every failure as [`Close::Refused`](hind_model::protocol::Close::Refused) with the reason.
 pub fn connection(
-    dial: Dial,
-    options: Options,
+    dial: &Dial,
+    options: &Options,
     now: Now,
     out: &mut Outbound,
 ) -> Box<dyn Connection> {
@@ -64,13 +64,13 @@ pub fn connection(
     );
     match &dial.task {
         Task::Forward(forward) => Box::new(Link::open(dial.id, client, now, out, |_| {
-            Forwarder::new(&dial, Forward::clone(forward), &options, now)
+            Forwarder::new(dial, Forward::clone(forward), options, now)
         })),
         Task::ScaleDown(task) => Box::new(Link::open(dial.id, client, now, out, |cx| {
-            ScaleDown::start(&dial, (**task).clone(), &options, cx)
+            ScaleDown::start(dial, (**task).clone(), options, cx)
         })),
         Task::Membership => Box::new(Link::open(dial.id, client, now, out, |cx| {
-            Membership::start(&dial.credentials, options.reach, cx)
+            Membership::start(&dial.credentials, options.reach.clone(), cx)
         })),
     }
 }

@@ -58,7 +58,7 @@ impl Link {
             task: Task::Membership,
         };
         let mut out = Outbound::default();
-        let machine = outgoing::connection(dial, outgoing::Options::default(), START, &mut out);
+        let machine = outgoing::connection(&dial, &outgoing::Options::default(), START, &mut out);
         let mut other = Driver::with(Options {
             cluster_user: Some(credentials("secret")),
             ..Options::default()

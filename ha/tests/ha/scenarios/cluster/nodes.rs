@@ -142,7 +142,7 @@ impl Broker {
             ..Member::default()
         };
         self.input(Input::Connected(ConnectionId(GREETER)));
-        self.ask(GREETER, Command::Meet(member.into()));
+        self.ask(GREETER, Command::Meet(member));
         self.input(Input::Disconnected(ConnectionId(GREETER)));
         self.input(Input::Time);
     }

@@ -146,7 +146,7 @@ impl Bridge {
             task: Task::Forward(Box::new(forward)),
         };
         let mut first = Outbound::default();
-        let machine = outgoing::connection(dial, Options::default(), START, &mut first);
+        let machine = outgoing::connection(&dial, &Options::default(), START, &mut first);
         let mut bridge = Self(Driver::new(Dialled(machine, Some(first))));
         bridge.writes(&[]);
         assert!(
