@@ -148,6 +148,17 @@ pub enum Report {
     LoginRefused(String),
     /// The target of a scale-down has confirmed the last [`Step`].
     StepDone,
+    /// A Core bridge forwards with a weaker guarantee than usual.
+    Caveat(Caveat),
+}
+
+/// What an operator should know about the target of a Core bridge.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Caveat {
+    /// It runs Hind 0.1.0, which ignores a bridge's duplicate ids and cannot decode embedded AMQP messages.
+    FirstRelease,
+    /// Its forwarding address has no queue, and it does not tell whether a divert takes the messages.
+    NoQueue,
 }
 
 /// What the engine tells the machine of an outgoing connection.

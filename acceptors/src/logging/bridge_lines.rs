@@ -2,6 +2,7 @@
 //! The log lines about Core bridges and cluster bridges.
 
 use hind_engine::notice::bridge::BridgeEvent;
+use hind_model::outgoing::Caveat;
 
 use super::catalogue::bridges;
 use super::line::Line;
@@ -32,7 +33,15 @@ pub(super) fn line(name: &str, event: BridgeEvent) -> Line {
         )),
         BridgeEvent::OtherNode { unconfirmed } => bridges::OTHER_NODE.line(format!(
             "Bridge {name} has moved to another node. The former one had not confirmed {unconfirmed} messages, which both \
-             may now have; set reconnect-attempts-on-same-node to -1 to rule that out."
+             may now have; set reconnect-attempts-same-node to -1 to rule that out."
+        )),
+        BridgeEvent::Caveat(Caveat::FirstRelease) => bridges::FIRST_RELEASE.line(format!(
+            "The target of bridge {name} runs Hind 0.1.0, which has no duplicate detection for bridges. Messages are sent \
+             one at a time, so a failure can repeat one, and AMQP messages are converted to Core. Upgrade the target."
+        )),
+        BridgeEvent::Caveat(Caveat::NoQueue) => bridges::NO_QUEUE.line(format!(
+            "The forwarding address of bridge {name} has no queue at the target, which discards the messages unless a \
+             divert takes them. The bridge cannot check that without the manage permission there, and forwards."
         )),
         BridgeEvent::QueueMissing { queue } => bridges::QUEUE_MISSING.line(format!(
             "No queue found with name {queue}: bridge {name} waits until it exists."

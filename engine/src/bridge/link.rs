@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
-use hind_model::outgoing::{Dial, Order, OutgoingId, Request, Retry, Task};
+use hind_model::outgoing::{Caveat, Dial, Order, OutgoingId, Request, Retry, Task};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -430,6 +430,13 @@ impl Bridge {
         attempt.is_leaving = true;
         if let Target::Member(target) = &mut self.target {
             target.leaves = Some(scale_down_to);
+        }
+    }
+
+    pub(super) fn caveat(&mut self, caveat: Caveat, turn: &mut Turn<'_>) {
+        let event = BridgeEvent::Caveat(caveat);
+        if self.log.is_new(&event) {
+            self.notice(event, turn);
         }
     }
 

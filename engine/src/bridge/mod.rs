@@ -171,6 +171,7 @@ impl Bridges {
                 bridge.leaving(scale_down_to);
             }
             Report::LoginRefused(why) => bridge.refused(why),
+            Report::Caveat(caveat) => bridge.caveat(caveat, turn),
             Report::StepDone => {}
         }
     }

@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use hind_model::outgoing::Caveat;
+
 /// What has happened to a Core bridge or a cluster bridge.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum BridgeEvent {
@@ -39,6 +41,8 @@ pub enum BridgeEvent {
         /// The messages that the former node had not confirmed.
         unconfirmed: u64,
     },
+    /// Its target weakens a guarantee.
+    Caveat(Caveat),
     /// Its queue does not exist (AMQ222125).
     QueueMissing {
         /// The queue.
