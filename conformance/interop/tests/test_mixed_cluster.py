@@ -3,7 +3,7 @@
 
 import queue
 import uuid
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 
 import pytest
 from paho.mqtt.client import CallbackAPIVersion, MQTTv5
@@ -24,21 +24,23 @@ BRIDGE = """<bridges><bridge name="to-other">
     <retry-interval>200</retry-interval><user>a</user><password>a</password>
     <static-connectors><connector-ref>node0</connector-ref></static-connectors>
 </bridge></bridges>"""
+GROUPING = '<grouping-handler name="groups"><type>{}</type><address>grouped</address></grouping-handler><acceptors>'
 
 
 @pytest.fixture(scope="module")
 def brokers(hind, artemis):
     offsets = [free_offset(), free_offset()]
-    configure = changes(
+    common = changes(
         lambda xml: xml.replace("<acceptors>", f"{BRIDGE}<acceptors>", 1),
         address_setting("moved.#", redistribution_delay=0),
         lambda xml: xml.replace("<connector-ref>artemis", "<address>!in,!out</address><connector-ref>artemis"),
     )
     with ExitStack() as stack:
         started = []
-        for program, offset, other in zip([artemis, hind], offsets, reversed(offsets), strict=True):
+        for program, handler, offset, other in zip([artemis, hind], ["LOCAL", "REMOTE"], offsets, reversed(offsets), strict=True):
+            configure = changes(common, lambda xml, handler=handler: xml.replace("<acceptors>", GROUPING.format(handler), 1))
             flags = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret", "--no-web", "--no-autotune"]
-            flags += ["--static-cluster", f"tcp://127.0.0.1:{61616 + other}", "--queues", "in,out", "--nio"]
+            flags += ["--static-cluster", f"tcp://127.0.0.1:{61616 + other}", "--queues", "in,out,grouped", "--nio"]
             started.append(stack.enter_context(Broker(program, flags, start_seconds=180, offset=offset, configure=configure)))
             stack.callback(started[-1].print_log)
         wait_until(lambda: all(it.log_text().count("AMQ221027") >= 2 for it in started), 120, "all four bridges are connected", pause=0.1)
@@ -99,6 +101,27 @@ def test_redistribution_honours_the_selector(ends, name):
         assert text(consumer.message(SECONDS)) == "red"
         producer.subscribe(name, ack="auto")
         assert text(producer.message(SECONDS)) == "blue"
+
+
+def test_each_message_group_stays_on_one_node_wherever_it_is_sent(brokers):
+    groups, consumed = [f"group{number}" for number in range(8)], []
+    with stomp(brokers[0]) as first, stomp(brokers[1]) as second:
+        clients = [first, second]
+        for client in clients:
+            client.subscribe("grouped", ack="auto")
+        for number, group in enumerate(groups):
+            for client in 3 * (clients if number % 2 else clients[::-1]):
+                client.send("grouped", group, persistent="true", JMSXGroupID=group)
+
+        def have_all_arrived():
+            for node, client in enumerate(clients):
+                with suppress(queue.Empty):
+                    consumed.append((text(client.message(0.01)), node))
+            return len(consumed) == 6 * len(groups)
+
+        wait_until(have_all_arrived, SECONDS, "all messages of the groups arrive")
+    assert sorted(group for group, _ in set(consumed)) == groups
+    assert {node for _, node in consumed} == {0, 1}
 
 
 @pytest.mark.parametrize("size", [100, LARGE])

@@ -13,8 +13,9 @@ use hind_model::time::{Instant, Now};
 
 use super::outbound::{cluster_name, notify_members, routing_name};
 use crate::cluster::grouping::Assignment;
-use crate::cluster::member::MemberId;
+use crate::cluster::member::{Member, MemberId};
 use crate::cluster::notification::{ADDRESS, DISTANCE};
+use crate::queue::Queue;
 use crate::routing::Router;
 use crate::state::cluster_entries::{Entry, Table};
 use crate::storage::record::Record;
@@ -131,6 +132,9 @@ pub(super) fn handle_proposal(
         return;
     };
     let key = Arc::from(proposal.key);
+    if kind == PROPOSAL && is_decider(router) && is_orphaned(router, proposal, turn.now.monotonic) {
+        withdraw(router, &key, turn);
+    }
     let known = router.cluster.grouping.assignments.get(&key);
     let known = known.map(|it| it.queue.clone());
     match (kind, is_decider(router)) {
@@ -167,6 +171,79 @@ pub(super) fn handle_proposal(
             ..proposal
         }
         .send(router, kind, turn);
+    }
+}
+
+/// Whether a proposal names another queue for a group whose own no longer exists.
+fn is_orphaned(router: &Router, proposal: Proposal<'_>, now: Instant) -> bool {
+    let known = router.cluster.grouping.assignments.get(proposal.key);
+    known.is_some_and(|it| {
+        &*it.queue != proposal.queue
+            && locate(router, &it.queue).is_none()
+            && !may_be_announced(router, it, now)
+    })
+}
+
+/// The local queue or the remote binding with this cluster name.
+pub(super) fn locate(router: &Router, cluster_name: &Arc<str>) -> Option<QueueId> {
+    let (cx, cluster) = (&router.cx, &router.cluster);
+    let local = cluster_name.strip_suffix(&*cx.node_id);
+    let local = local.and_then(|it| cx.state.queues.named(it));
+    local.map(Queue::id).or_else(|| {
+        let binding = cluster.bindings.nearest(cluster_name)?;
+        cluster.member_of(binding).map(|_| binding.id)
+    })
+}
+
+/// Whether an assigned queue that is unknown here may still be announced: after a start, the members' lists arrive later than the
+/// first sends, a decision can overtake the notification of a new queue, and its node may have been down since before this one joined.
+pub(super) fn may_be_announced(router: &Router, assignment: &Assignment, now: Instant) -> bool {
+    let is_on = |node_id: &str| assignment.queue.ends_with(node_id);
+    let handler = router.cx.settings.cluster.grouping.as_ref();
+    let Some(handler) = handler.filter(|_| !is_on(&router.cx.node_id)) else {
+        return false;
+    };
+    // A REMOTE handler must have time left to get a new decision.
+    let grace = handler.timeout / if handler.is_local { 1 } else { 2 };
+    if has_listed(router, assignment) {
+        return now < assignment.announced.after(grace.min(REPEAT));
+    }
+    // Other nodes may have stored messages of the group for that node, so only the decider gives it up.
+    has_hind_decider(router) || now < assignment.announced.after(grace)
+}
+
+/// Whether the node of an assigned queue has listed all its queues on the current link.
+fn has_listed(router: &Router, assignment: &Assignment) -> bool {
+    let is_its_node = |it: &&Member| assignment.queue.ends_with(&*it.node_id);
+    let mut members = router.cluster.members.values().filter(is_its_node);
+    members.any(|it| it.is_listening && it.complete == it.generation)
+}
+
+/// Whether the decisions come from another Hind node. Artemis never checks that a decided queue exists.
+fn has_hind_decider(router: &Router) -> bool {
+    let cluster = &router.cluster;
+    let decider = cluster.grouping.decider;
+    decider.is_some_and(|(id, ..)| cluster.members.get(&id).is_some_and(|it| it.is_hind))
+}
+
+/// Offers the decider `queue` for a group whose queue is on a node that is unknown here. It accepts if it does not know that node either.
+pub(super) fn propose_replacement(
+    router: &mut Router,
+    key: &Arc<str>,
+    queue: &str,
+    turn: &mut Turn<'_>,
+) {
+    let now = turn.now;
+    let known = router.cluster.grouping.assignments.get(key);
+    let is_due = |it: &&Assignment| it.announced.after(REPEAT) <= now.monotonic;
+    if let Some(known) = known.filter(is_due)
+        && has_hind_decider(router)
+        && !has_listed(router, known)
+    {
+        let renewed = assignment(known.queue.clone(), known.decided_in, now);
+        let grouping = &mut router.cluster.grouping;
+        grouping.assignments.insert(key.clone(), renewed);
+        Proposal::new(key, queue).send(router, PROPOSAL, turn);
     }
 }
 

@@ -16,9 +16,10 @@ use smallvec::SmallVec;
 
 use super::balance::{Candidate, Sent, visit_candidates};
 use super::forward::Forwards;
-use super::grouping_handler::{REPEAT, check_decider, propose, use_assignment, withdraw};
+use super::grouping_handler::{
+    REPEAT, check_decider, locate, may_be_announced, propose, propose_replacement, use_assignment, withdraw,
+};
 use super::outbound::{cluster_name, is_announced, routing_name};
-use crate::cluster::grouping::Assignment;
 use crate::cluster::notification::Lifetime;
 use crate::queue::Queue;
 use crate::queue::group::group_of;
@@ -58,8 +59,8 @@ enum Status {
     Unassigned(Arc<str>),
     /// The same, because its queue no longer exists.
     Orphaned(Arc<str>),
-    /// The group's queue is on a node that may not have announced it yet.
-    Unannounced,
+    /// The group's queue is on a node that may not have announced it yet; with the cluster name of the chosen one.
+    Unannounced(Arc<str>),
     /// The message does not follow its group: the group's queue does not accept it, or the chosen one has no counterpart.
     Exempt,
 }
@@ -131,7 +132,7 @@ pub(crate) fn await_decision(
         let grouping = &router.cluster.grouping;
         let is_open = |it: &Choice| match (&it.status, grouping.assignments.get(&it.key)) {
             (Status::Exempt, _) => false,
-            (Status::Unannounced, _) | (_, None) => true,
+            (Status::Unannounced(_), _) | (_, None) => true,
             (_, Some(assignment)) => assignment.decided_in != Some(grouping.epoch),
         };
         undecided = choices
@@ -222,7 +223,8 @@ fn assign(router: &mut Router, sent: Sent<'_>, turn: &mut Turn<'_>) -> Vec<Choic
                 withdraw(router, key, turn);
                 propose(router, key, queue.clone(), turn);
             }
-            Status::Unannounced | Status::Exempt => {}
+            Status::Unannounced(queue) => propose_replacement(router, key, queue, turn),
+            Status::Exempt => {}
         }
     }
     choices
@@ -291,19 +293,7 @@ fn choose_among<'a>(
         Candidate::Remote(binding) => binding.id,
     };
     let assignment = cluster.grouping.assignments.get(&key);
-    let assigned = assignment.map(|it| {
-        let local = it
-            .queue
-            .strip_suffix(&*cx.node_id)
-            .and_then(|it| cx.state.queues.named(it));
-        let remote = || {
-            cluster
-                .bindings
-                .nearest(&it.queue)
-                .filter(|it| cluster.member_of(it).is_some())
-        };
-        local.map(Queue::id).or_else(|| Some(remote()?.id))
-    });
+    let assigned = assignment.map(|it| locate(router, &it.queue));
     let (queue, status) = match assigned {
         Some(Some(queue)) if candidates.iter().any(|it| id_of(it) == queue) => {
             (queue, Status::Assigned)
@@ -318,7 +308,7 @@ fn choose_among<'a>(
                 Some(Some(_)) => Status::Exempt,
                 _ if is_private_subscription(candidates) => Status::Exempt,
                 _ if assignment.is_some_and(|it| may_be_announced(router, it, now)) => {
-                    Status::Unannounced
+                    Status::Unannounced(name)
                 }
                 Some(None) => Status::Orphaned(name),
                 None => Status::Unassigned(name),
@@ -335,28 +325,6 @@ fn choose_among<'a>(
         key,
         status,
     })
-}
-
-/// Whether an assigned queue that is unknown here may still be announced: after a start, the members' lists arrive later than the
-/// first sends, and a decision can overtake the notification of a new queue.
-fn may_be_announced(router: &Router, assignment: &Assignment, now: Instant) -> bool {
-    let is_on = |node_id: &str| assignment.queue.ends_with(node_id);
-    let handler = router.cx.settings.cluster.grouping.as_ref();
-    let Some(handler) = handler.filter(|_| !is_on(&router.cx.node_id)) else {
-        return false;
-    };
-    let mut members = router.cluster.members.values();
-    let has_listed =
-        members.any(|it| is_on(&it.node_id) && it.is_listening && it.complete == it.generation);
-    // A REMOTE handler must have time left to get a new decision.
-    let grace = if handler.is_local {
-        handler.timeout
-    } else {
-        handler.timeout / 2
-    };
-    now < assignment
-        .announced
-        .after(if has_listed { grace.min(REPEAT) } else { grace })
 }
 
 /// Whether the only candidate is a non-durable subscription on another node. A topic may have thousands of them.

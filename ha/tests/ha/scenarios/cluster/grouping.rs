@@ -183,6 +183,37 @@ fn after_a_start_the_local_handler_waits_for_the_queue_of_a_group_until_its_time
 }
 
 #[test]
+fn a_group_on_a_node_that_the_sender_does_not_know_moves_only_if_the_local_handler_does_not_either() {
+    for (is_known_to_local, answer, count) in [(true, REFUSED, 0), (false, "done", 1)] {
+        let mut nodes = Nodes::with(3, |node, settings| add_handler(settings, node == 0, None));
+        // A restarted node has forgotten the other nodes' non-durable queues.
+        let queue = CreateQueue {
+            durable: false,
+            ..durable_queue("q", "q", Anycast)
+        };
+        nodes[2].add_queue(CLIENT, queue);
+        nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
+        nodes[0].connect(2, "a");
+        nodes.exchange();
+        send(&mut nodes, 0, "a");
+        nodes.exchange();
+        nodes.isolate(2);
+        for node in usize::from(is_known_to_local)..2 {
+            nodes.restart(node);
+            nodes.rejoin(node);
+        }
+        nodes[1].consume(CLIENT, 1, "q", Some(Anycast));
+        nodes[1].connect(2, "a");
+        nodes.exchange();
+        send(&mut nodes, 1, "a");
+        (0..22).for_each(|_| nodes.pass(250));
+        let told = nodes[1].told(2);
+        assert!(told[0].starts_with(answer), "{told:?}");
+        assert_eq!(spread(&nodes, "a"), [0, count, 1]);
+    }
+}
+
+#[test]
 fn a_group_moves_when_its_queue_is_deleted() {
     let mut nodes = consuming([None; 2]);
     nodes[0].close_own_consumer(1);
