@@ -2,6 +2,7 @@
 //! The handshake of a link: the brokers exchange `Hello`, validate each other, and react to each other's role.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
@@ -11,6 +12,9 @@ use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 /// The reason for refusing a broker of another pair.
 pub(super) const OTHER_NODE_ID: &str = "it has another node id, so its data belongs to another pair; check the connectors and group-name";
 
+/// How long a broker may meet only brokers of other pairs before it logs their refusal. Its peer may start later than those.
+const STRANGER_GRACE: Duration = Duration::from_secs(30);
+
 impl Pair {
     /// The peer has introduced itself, or has changed its role.
     pub(super) fn on_hello(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
@@ -18,7 +22,10 @@ impl Pair {
             return;
         }
         if let Err(why) = self.validate_peer(&hello, view) {
-            self.refuse_peer(link, why, view);
+            if self.is_refusal_notable(link, &hello, view) && self.refused.insert(why) {
+                view.orders.push(Order::Tell(HaEvent::Refused(why)));
+            }
+            self.refuse_peer(link, view);
             return;
         }
         if self.awaits_recognition(link, &hello, view) {
@@ -36,25 +43,49 @@ impl Pair {
         self.link_mut(link).hello = Some(hello);
         if let Some(before) = before {
             if self.broker_at(before) != Some(broker) {
-                self.refuse_peer(link, "this pair already has both of its brokers", view);
+                // This pair already has both of its brokers.
+                self.refuse_peer(link, view);
                 return;
             }
             // The peer has reconnected before the loss of the old link was noticed.
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);
         }
+        self.strangers_since = None;
         if self.partner.replace(link).is_none() {
             self.recognize(link, self.paired_hello(), view);
         }
         self.react_to_peer_role(view);
     }
 
-    fn refuse_peer(&mut self, link: LinkId, why: &'static str, view: &mut View<'_>) {
-        // In a cluster of several pairs, every backup dials every primary.
-        let is_complete = self.partner.is_some_and(|partner| partner != link);
-        if !is_complete && self.refused.insert(why) {
-            view.orders.push(Order::Tell(HaEvent::Refused(why)));
+    /// Whether the refusal of this broker points to a wrong configuration. Most do not: in a cluster of several pairs, every
+    /// backup dials every other broker, again and again.
+    fn is_refusal_notable(&mut self, link: LinkId, hello: &Hello, view: &View<'_>) -> bool {
+        if self.partner.is_some_and(|partner| partner != link) {
+            return false;
         }
+        let known = [&self.settings.peer_address, &view.state.peer];
+        let is_expected = known.iter().any(|it| it.as_ref() == Some(&hello.address))
+            || hello.broker == view.state.broker_id
+            || hello.node == Some(view.state.node_id) && !view.is_blank()
+            || hello.group == self.settings.group && !hello.group.is_empty();
+        if is_expected {
+            return true;
+        }
+        let lacks_peer = match hello.role {
+            PeerRole::Idle => true,
+            PeerRole::Active => !self.serves(),
+            _ => false,
+        };
+        let knows_own_group = view.state.peer.is_some() && hello.group != self.settings.group;
+        if !lacks_peer || knows_own_group {
+            return false;
+        }
+        let since = *self.strangers_since.get_or_insert(view.now);
+        since.after(STRANGER_GRACE) <= view.now
+    }
+
+    fn refuse_peer(&mut self, link: LinkId, view: &mut View<'_>) {
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
         self.on_link_lost(link, Loss::Closed, view);
     }

@@ -124,6 +124,8 @@ pub struct Pair {
     no_peer_until: Option<Instant>,
     /// The reasons for which peers were refused. Each is logged once.
     refused: BTreeSet<&'static str>,
+    /// When this broker, without a peer, first refused one that may belong to another pair.
+    strangers_since: Option<Instant>,
     /// An operator has asked for an orderly stop.
     stopping: bool,
     /// The topology last published to clients.
@@ -161,6 +163,7 @@ impl Pair {
             probe: None,
             no_peer_until: None,
             refused: BTreeSet::new(),
+            strangers_since: None,
             stopping: false,
             reported_level: Level::HIGHEST,
             offers_check: false,

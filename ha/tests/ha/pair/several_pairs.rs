@@ -77,21 +77,73 @@ fn a_third_broker_is_refused_by_a_complete_pair_without_a_log_line() {
     let mut standby = Broker::new(1, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
     standby.start();
     standby.turn(0, Pair::recovered);
-    let says = |orders: &[Order]| {
-        let says = |it: &Order| matches!(it, Order::Tell(HaEvent::Refused(_)));
-        orders.iter().filter(|it| says(it)).count()
-    };
+    standby.state.peer = Some(primary(6, 1).address);
     let other = || Hello {
         primary: false,
         ..primary(6, 1)
     };
     let orders = meets(&mut standby, LinkId(1), other());
-    assert_eq!(says(&orders), 1, "nobody is there yet: {orders:?}");
-    assert_eq!(says(&meets(&mut standby, LinkId(2), other())), 0, "again");
+    assert_eq!(
+        refusals(&orders),
+        1,
+        "at the address of the peer: {orders:?}"
+    );
+    assert_eq!(
+        refusals(&meets(&mut standby, LinkId(2), other())),
+        0,
+        "again"
+    );
+    standby.state.peer = None;
     meets(&mut standby, LinkId(3), primary(7, 1));
     assert!(matches!(standby.pair.role(), Role::Joining { .. }));
     let orders = meets(&mut standby, LinkId(4), primary(8, 1));
-    assert_eq!(says(&orders), 0, "{orders:?}");
+    assert_eq!(refusals(&orders), 0, "{orders:?}");
     let hangs_up = Order::Peer(PeerRequest::HangUp(LinkId(4)));
     assert!(orders.contains(&hangs_up), "{orders:?}");
+}
+
+fn refusals(orders: &[Order]) -> usize {
+    let is_refusal = |it: &&Order| matches!(it, Order::Tell(HaEvent::Refused(_)));
+    orders.iter().filter(is_refusal).count()
+}
+
+/// How many refusals a new backup logs when it meets `other` at each of these seconds.
+fn logged_at(seconds: [u64; 4], former_peer: Option<&str>, other: &Hello) -> [usize; 4] {
+    let mut standby = Broker::new(1, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
+    standby.start();
+    standby.turn(0, Pair::recovered);
+    standby.state.peer = former_peer.map(Into::into);
+    seconds.map(|second| {
+        let (link, now) = (LinkId(second + 1), second * 1_000);
+        standby.turn(now, |pair, view| pair.peer(link, PeerEvent::Opened, view));
+        let hello = PeerEvent::Said(Message::Hello(other.clone()));
+        let orders = standby.turn(now, |pair, view| pair.peer(link, hello, view));
+        let hang_up = Order::Peer(PeerRequest::HangUp(link));
+        assert!(orders.contains(&hang_up), "{orders:?}");
+        refusals(&orders)
+    })
+}
+
+#[test]
+fn the_refusal_of_another_pair_is_logged_only_when_no_peer_turns_up() {
+    let seconds = [0, 29, 30, 60];
+    let other_group = Hello {
+        group: "east".into(),
+        ..primary(7, 1)
+    };
+    let other_backup = Hello {
+        primary: false,
+        role: PeerRole::Replica,
+        ..primary(8, 1)
+    };
+    let table = [
+        (None, &other_group, [0, 0, 1, 0]),
+        (Some("broker0:61616"), &other_group, [0; 4]),
+        (Some("broker7:61616"), &other_group, [1, 0, 0, 0]),
+        (None, &other_backup, [0; 4]),
+    ];
+    for (former_peer, other, expected) in table {
+        let logged = logged_at(seconds, former_peer, other);
+        assert_eq!(logged, expected, "{former_peer:?}, {other:?}");
+    }
 }
