@@ -17,6 +17,8 @@ pub use search::Search;
 
 /// The limit on nodes, far above the size of any cluster.
 const MEMBERS_MAX: usize = 1_000;
+/// The limit on the texts about one node, which is sent to every client that subscribes to the topology.
+const MEMBER_BYTES_MAX: usize = 16 << 10;
 
 /// The other nodes of the cluster by node id, and the addresses to which the host reports a link of its own.
 ///
@@ -32,7 +34,10 @@ impl Members {
     /// Applies an update, and returns whether it was new. A backup's update about itself keeps the active broker's
     /// address.
     pub fn update(&mut self, mut update: Member) -> bool {
-        if self.nodes.len() >= MEMBERS_MAX {
+        if text_bytes(&update) > MEMBER_BYTES_MAX {
+            return false;
+        }
+        if self.nodes.len() >= MEMBERS_MAX && !self.nodes.contains_key(&update.node_id) {
             self.nodes.retain(|_, known| !has_left(known));
         }
         let known = self.nodes.get(&update.node_id);
@@ -80,6 +85,17 @@ impl Members {
             false => self.reached.remove(&address),
         }
     }
+}
+
+fn text_bytes(member: &Member) -> usize {
+    let texts = [
+        &member.active,
+        &member.backup,
+        &member.connector,
+        &member.scale_down_group,
+    ];
+    let optional: usize = texts.into_iter().flatten().map(|it| it.len()).sum();
+    member.node_id.len() + optional
 }
 
 fn has_left(member: &Member) -> bool {

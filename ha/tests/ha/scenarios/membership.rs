@@ -10,7 +10,7 @@ use hind_ha::cluster::{ClusterConnection, ClusterUser, DnsGroup, Peers};
 use hind_ha::connector::Connector;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
-use hind_ha::members::{ClusterEvent, Search};
+use hind_ha::members::{ClusterEvent, Members, Search};
 use hind_ha::pair::HaEvent;
 use hind_model::command::Command;
 use hind_model::id::ConnectionId;
@@ -323,4 +323,16 @@ fn a_node_without_cluster_settings_joins_by_the_options_of_its_host() {
         cluster.broker.input(join);
     }
     assert_eq!(cluster.changes(), "+a");
+}
+
+#[test]
+fn nodes_beyond_the_limits_on_their_number_and_size_are_ignored() {
+    let mut members = Members::default();
+    assert!(!members.update(node("long", 1, &[&"h".repeat(16 << 10)])));
+    let ids = (0..=1_000).map(|number| number.to_string());
+    let taken = ids.filter(|id| members.update(node(id, 1, &["a"])));
+    assert_eq!(taken.count(), 1_000);
+    assert!(members.update(node("7", 2, &[])), "it leaves");
+    assert!(!members.update(node("7", 1, &["a"])), "an old update");
+    assert!(members.update(node("new", 1, &["a"])), "it takes the place");
 }
