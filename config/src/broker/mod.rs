@@ -13,6 +13,7 @@ pub(crate) mod diverts;
 pub(crate) mod dns_groups;
 pub(crate) mod forwarding;
 pub(crate) mod ha_policy;
+mod jgroups;
 pub(crate) mod jms;
 pub mod jmx;
 pub mod journal;

@@ -264,3 +264,70 @@ fn host_names_come_from_dns_name_or_from_a_jgroups_file() {
     }
     assert!(hosts("<jgroups-file>other.xml</jgroups-file>", "").contains("no such file"));
 }
+
+/// The hosts of a discovery group whose JGroups file has these bytes, and the warnings.
+fn read_jgroups(bytes: &[u8]) -> (String, String) {
+    let core = "<discovery-groups><discovery-group name='g'><jgroups-file>ping.xml</jgroups-file></discovery-group></discovery-groups>";
+    let mut read = |name: &str| match name {
+        "broker.xml" => Ok(document(core)),
+        _ => Ok(hind_config::encoding::decode_xml(bytes).text),
+    };
+    let variables = |name: &str| match name {
+        "jgroups.tcpping.initial_hosts" => Some("a[7800],b[7800]".to_owned()),
+        "OPENSHIFT_DNS_PING_SERVICE_NAME" => Some("a,b".to_owned()),
+        _ => None,
+    };
+    let loaded = load_with("broker.xml", &[], &mut read, &variables).expect("a configuration");
+    let hosts = match cluster(&loaded).discovery_groups.first() {
+        Some(Peers::Resolved(group)) => group.hosts.iter().map(|it| it.0.clone()).collect(),
+        _ => Vec::new(),
+    };
+    (hosts.join(" "), warnings(&loaded))
+}
+
+#[test]
+fn a_jgroups_file_in_another_spelling_or_encoding_reads_like_a_clean_one() {
+    let protocols = [
+        "<TCPPING initial_hosts='a[7800],b[7800]'/>",
+        "<org.jgroups.protocols.TCPPING initial_hosts=' B[7800] ,\r\n\ta[7800],A[7800], '/>",
+        "<tcpping Initial-Hosts='a:7800 b'/>",
+        "<j:TCPPING xmlns:j='urn:org:jgroups' initialHosts='${x: a }[${p,q:7800}],${y:b[7800]}'/>",
+        "<!-- <TCPPING initial_hosts='grün'/> --><TCPPING/>",
+        "<dns.DNS_PING dns_query='a, _ping._tcp.b'/>",
+        "<openshift.DNS_PING serviceName='a,b'/>",
+        "<openshift.DNS_PING/>",
+    ];
+    for protocol in protocols {
+        let text = |encoding: &str| {
+            format!("<?xml version='1.0' encoding='{encoding}'?>\r\n<config>{protocol}</config>")
+        };
+        let wide = format!("\u{feff}{}", text("UTF-16"));
+        let files: [Vec<u8>; 4] = [
+            format!("\u{feff}\n{}", text("UTF-8")).into(),
+            text("ISO-8859-1").chars().map(|it| it as u8).collect(),
+            wide.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            wide.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        ];
+        for bytes in files {
+            let (hosts, warnings) = read_jgroups(&bytes);
+            assert_eq!((&*hosts, &*warnings), ("a b", ""), "{protocol}");
+        }
+    }
+}
+
+#[test]
+fn tcpping_takes_ipv6_addresses_and_warns_of_hosts_that_it_cannot_use() {
+    let table = [
+        ("::1[7800],[::2][7800],[::3],::4", "::1 ::2 ::3 ::4", ""),
+        ("a[7800],a[7801]", "a", "<dns-name>HOST:PORT</dns-name>"),
+        ("a[port]", "", "invalid host"),
+        ("a:b:7800", "", "invalid host"),
+    ];
+    for (list, expected, warning) in table {
+        let file = format!("<config><TCPPING initial_hosts='{list}'/></config>");
+        let (hosts, warnings) = read_jgroups(file.as_bytes());
+        assert_eq!(hosts, expected);
+        assert_eq!(warnings.is_empty(), warning.is_empty(), "{warnings}");
+        assert!(warnings.contains(warning), "{warnings}");
+    }
+}
