@@ -4,7 +4,7 @@
 mod attempt;
 pub(crate) mod searches;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,9 +59,12 @@ impl Outgoing {
     /// ones of a scale-down.
     pub fn stop_serving(&self) {
         let attempts = Arc::clone(&self.attempts);
+        // The node may serve again before the time is over, and make new connections.
+        let running: BTreeSet<_> = attempts.lock().keys().copied().collect();
         tokio::spawn(async move {
             tokio::time::sleep(STOP_GRACE).await;
-            attempts.lock().retain(|_, it| !it.ends_with_clients);
+            let mut attempts = attempts.lock();
+            attempts.retain(|id, it| !(it.ends_with_clients && running.contains(id)));
         });
     }
 
