@@ -48,6 +48,11 @@ impl Branches {
         Some(&self.by_xid.get(xid)?.transaction)
     }
 
+    /// The same, to change it.
+    pub(super) fn transaction_mut(&mut self, xid: &Xid) -> Option<&mut Transaction> {
+        Some(&mut self.by_xid.get_mut(xid)?.transaction)
+    }
+
     /// The number of branches.
     fn len(&self) -> usize {
         self.by_xid.len()

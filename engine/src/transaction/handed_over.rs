@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Sends with forwarding headers in a transaction. A node that scales down hands over its prepared branches in that way.
 
-use hind_model::command::{Outcome, Send};
+use std::sync::Arc;
+
+use hind_model::command::Send;
 use hind_model::event::Refusal;
-use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
-use hind_model::message::Message;
+use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId, Xid};
+use hind_model::message::properties::{ACKNOWLEDGE_ON, ROUTE_TO};
+use hind_model::message::{Message, Value};
 
 use super::{Operation, Transactions};
 use crate::routing::{Routed, Router, forwarded};
@@ -13,8 +16,9 @@ use crate::turn::{Turn, Unit};
 impl Transactions {
     /// Adds a message that [has forwarding headers](forwarded::has_headers) to its transaction.
     ///
-    /// If the other node's branch had acknowledged the message on a queue, it is stored on that queue at once and
-    /// acknowledged in this transaction: a rollback makes it deliverable, and a commit removes it.
+    /// If the other node's branch had acknowledged the message on a queue, the prepare stores it on that queue as
+    /// acknowledged in this branch: a rollback then makes it deliverable, and a commit removes it. A branch that ends before
+    /// its prepare leaves nothing, because the other node still has the message and sends it again.
     pub(crate) fn send_forwarded(
         &mut self,
         router: &mut Router,
@@ -27,20 +31,49 @@ impl Transactions {
         let (acknowledged, is_sent) =
             forwarded::prepare_for_transaction(router, from, session, &mut send, turn);
         for queue in acknowledged {
-            self.reserve_operation(&mut router.cx, from, transaction, 0)?;
-            let message = store_reserved(router, from, &send.message, queue, turn);
             let open = self.reserve_operation(&mut router.cx, from, transaction, 0)?;
-            open.operations.push(Operation::Settle {
-                queue,
-                messages: vec![message],
-                outcome: Outcome::Accepted,
-            });
+            open.operations.push(pending_acknowledgement(&send, queue));
+            if let Some(large) = send.message.body.large() {
+                router.cx.state.large.acquire(large.id);
+            }
         }
         match is_sent {
             true => self.send_in_transaction(router, from, session, send, turn),
             false => Ok(()),
         }
     }
+
+    /// Before a member's prepare: stores the messages that the branch acknowledges, and adds their acknowledgements.
+    pub(super) fn store_acknowledged(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        xid: &Xid,
+        turn: &mut Turn<'_>,
+    ) {
+        let open = self.branches.transaction_mut(xid);
+        let open = open.filter(|it| it.failed.is_none());
+        for operation in open.into_iter().flat_map(|it| &mut it.operations) {
+            if let Operation::Send(send) = operation
+                && let Some(Value::Long(queue)) = send.message.properties.get(ACKNOWLEDGE_ON)
+            {
+                let queue = QueueId(queue.cast_unsigned());
+                let message = store_reserved(router, from, &send.message, queue, turn);
+                router.cx.state.large.release_of(&send.message);
+                *operation = Operation::acknowledgement(queue, message);
+            }
+        }
+    }
+}
+
+/// A send to no queue, which holds an acknowledged message and its queue until the prepare.
+fn pending_acknowledgement(send: &Send, queue: QueueId) -> Operation {
+    let mut properties = send.message.properties.without(&[ROUTE_TO]);
+    properties.push(ROUTE_TO, Value::Bytes(&[]));
+    properties.push(ACKNOWLEDGE_ON, Value::Long(queue.0.cast_signed()));
+    let mut send = send.clone();
+    Arc::make_mut(&mut send.message).properties = properties.finish();
+    Operation::Send(send)
 }
 
 /// Stores a copy of a message on a queue, as if it had been delivered.

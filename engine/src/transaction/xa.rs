@@ -51,6 +51,11 @@ impl Transactions {
             router.cx.begin_job(Some(from));
             return self.postponed.push(request);
         }
+        if let XaCommand::Prepare(xid) = &request.command
+            && router.cx.acts_as_member(from, session)
+        {
+            self.store_acknowledged(router, from, xid, turn);
+        }
         if self.begin_storing(router, &request, turn)
             || self.begin_ending(&mut router.cx, &request, turn)
         {

@@ -363,6 +363,8 @@ fn an_acknowledgement_of_a_branch_that_was_handed_over_is_committed_or_rolled_ba
         ];
         xa(&mut broker, XaCommand::Start(xid("x"), WORK));
         broker.send_in(MEMBER, with("q", &headers), None, IN);
+        // The other node would send it again if the connection ended now.
+        assert_eq!(broker.queue_len("q"), Some(0));
         xa(
             &mut broker,
             XaCommand::End {
