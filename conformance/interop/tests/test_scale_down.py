@@ -1,35 +1,40 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node hands its messages to another one and stops."""
 
+import re
 import signal
 from contextlib import closing
 
 import pytest
 
 import jolokia
-from broker import PASSWORD, USER, address_setting, changes, free_offset, wait_until
+from broker import ACTIVE, PASSWORD, USER, Standby, address_setting, changes, free_offset, wait_until
 from client import Client, text
 from jolokia import BROKER, Managed, execute, read
 from raw_core import XaSession, xid
+from replicated_pair import IN_SYNC, PASSIVE, wait_for_log
 
-SCALE_DOWN = """<ha-policy><primary-only><scale-down>
-    <connectors><connector-ref>node0</connector-ref></connectors>
-</scale-down></primary-only></ha-policy>"""
+TO_SECOND = "<connectors><connector-ref>node0</connector-ref></connectors>"
 CONNECTED = "AMQ221027"
 SCALED_DOWN = "AMQ221078"
 SECONDS = 60
 
 
+def member_flags(others):
+    listed = ",".join(f"tcp://127.0.0.1:{61616 + other}" for other in others)
+    return ["--clustered", "--cluster-user", "cluster", "--cluster-password", "secret", "--static-cluster", listed]
+
+
 @pytest.fixture
 def cluster(start_broker):
-    """A function that starts a cluster. Its first node scales down to the second when it stops, if `on_stop` is set."""
+    """A function that starts a cluster. `scale_downs` has the content of `<scale-down>` by node."""
 
-    def start(count, on_stop=True):
+    def start(count, scale_downs):
         offsets, nodes = [free_offset() for _ in range(count)], []
         for offset in offsets:
-            others = ",".join(f"tcp://127.0.0.1:{61616 + other}" for other in offsets if other != offset)
-            flags = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "secret", "--static-cluster", others]
-            policy = SCALE_DOWN if on_stop and not nodes else ""
+            flags = member_flags(other for other in offsets if other != offset)
+            content = scale_downs.get(len(nodes))
+            policy = f"<ha-policy><primary-only><scale-down>{content}</scale-down></primary-only></ha-policy>" if content else ""
             configure = changes(
                 address_setting("paged", max_size_messages=10, max_read_page_messages=20),
                 lambda xml, policy=policy: xml.replace("<acceptors>", f"{policy}<acceptors>", 1),
@@ -55,8 +60,19 @@ def subscribe(broker, name, selector=None):
     broker.value(execute(BROKER, "createQueue(String)", configuration))
 
 
+def await_subscription(client, owner, name):
+    """Publishes probes until one reaches the subscription."""
+    before = count(owner, name, "topic")
+
+    def has_arrived():
+        client.send("topic", "probe", routing="MULTICAST", persistent="true")
+        return count(owner, name, "topic") > before
+
+    wait_until(has_arrived, SECONDS, "the subscription is known", pause=0.1)
+
+
 def test_every_message_reaches_the_queues_that_it_was_on(cluster):
-    leaving, target = cluster(2)
+    leaving, target = cluster(2, {0: TO_SECOND})
     paged, large = [str(number) for number in range(200)], "x" * 300_000
     subscribe(leaving, "early")
     with stomp(leaving) as producer:
@@ -87,7 +103,7 @@ def test_every_message_reaches_the_queues_that_it_was_on(cluster):
 
 
 def test_a_prepared_branch_is_committed_at_the_target(cluster):
-    leaving, target = cluster(2, on_stop=False)
+    leaving, target = cluster(2, {})
     branch = xid(7, b"global", b"branch")
     with stomp(leaving) as producer:
         for queue in ["in", "out"]:
@@ -107,16 +123,11 @@ def test_a_prepared_branch_is_committed_at_the_target(cluster):
 
 
 def test_a_subscription_misses_nothing_that_other_nodes_publish_meanwhile(cluster):
-    leaving, target, third = cluster(3)
+    leaving, target, third = cluster(3, {0: TO_SECOND})
     subscribe(leaving, "all")
     with stomp(target) as near, stomp(third) as far:
         for client in [near, far]:
-
-            def has_arrived(client=client, before=count(leaving, "all", "topic")):  # noqa: B008
-                client.send("topic", "probe", routing="MULTICAST", persistent="true")
-                return count(leaving, "all", "topic") > before
-
-            wait_until(has_arrived, SECONDS, "the subscription is known", pause=0.1)
+            await_subscription(client, leaving, "all")
         sent = []
 
         def publish():
@@ -135,8 +146,62 @@ def test_a_subscription_misses_nothing_that_other_nodes_publish_meanwhile(cluste
     assert leaving.process.wait(SECONDS) == 0
 
 
-def test_a_kill_in_the_middle_loses_and_doubles_nothing(cluster):
-    leaving, target = cluster(2)
+def test_the_target_of_the_group_keeps_the_messages_for_a_node_that_is_down(cluster):
+    group = "<group-name>east</group-name>"
+    leaving, _outside, other, target = cluster(4, {0: TO_SECOND + group, 3: f"<enabled>false</enabled>{group}"})
+    subscribe(other, "all")
+    sent = ["first", "x" * 300_000, "last"]
+    with stomp(leaving) as producer:
+        producer.send("own", "message", persistent="true")
+        await_subscription(producer, other, "all")
+        assert other.stop() == 0
+        for body in sent:
+            producer.send("topic", body, routing="MULTICAST", persistent="true")
+        producer.send("topic", "later", routing="MULTICAST", persistent="true", AMQ_SCHEDULED_DELAY="3600000")
+
+    assert leaving.stop(SECONDS) == 0
+    assert count(target, "own") == 1
+    assert "all" not in target.value(read(BROKER, "QueueNames"))
+    target.kill9()
+    target.start()
+    other.start()
+    with stomp(other) as consumer:
+        consumer.subscribe("topic::all", ack="auto", routing="MULTICAST")
+        received = list(iter(lambda: text(consumer.message()), sent[-1]))
+    assert [it for it in received if it != "probe"] == sent[:-1]
+
+
+def test_a_backup_scales_down_when_its_primary_dies(start_broker):
+    first, second, third = (free_offset() for _ in range(3))
+    pair = ["--no-autotune", "--replicated"]
+
+    def scaling_down(xml):
+        policy = f"<ha-policy><replication><backup><scale-down>{TO_SECOND}</scale-down></backup></replication></ha-policy>"
+        return re.sub("<ha-policy>.*</ha-policy>", policy, xml, flags=re.DOTALL)
+
+    target = start_broker(Managed, flags=member_flags([first, second]), offset=third)
+    primary = start_broker(create_flags=pair + member_flags([third, second]), offset=first)
+    backup = start_broker(Standby, create_flags=[*pair, "--backup", *member_flags([third, first])], offset=second, configure=scaling_down)
+    wait_for_log(primary, 0, IN_SYNC)
+    with stomp(primary) as producer:
+        for body in ["one", "two"]:
+            producer.send("q", body, persistent="true")
+
+    primary.kill9()
+    wait_for_log(backup, 0, f"{SCALED_DOWN}: Scaled down 2 messages")
+    assert count(target, "q") == 2
+    assert ACTIVE not in backup.log_text()
+    primary.start()
+    wait_for_log(backup, 0, SCALED_DOWN, PASSIVE)
+    with stomp(primary) as client:
+        client.subscribe("q", ack="auto")
+        client.send("q", "three", persistent="true")
+        assert client.bodies(1) == ["three"]
+
+
+@pytest.mark.parametrize("victim", ["leaving", "target"])
+def test_a_kill_in_the_middle_loses_and_doubles_nothing(cluster, victim):
+    leaving, target = cluster(2, {0: TO_SECOND})
     total = 6_000
     with stomp(leaving) as producer:
         producer.begin("t")
@@ -146,7 +211,12 @@ def test_a_kill_in_the_middle_loses_and_doubles_nothing(cluster):
 
     leaving.process.send_signal(signal.SIGTERM)
     wait_until(lambda: target.ask(read(jolokia.queue("many"), "MessageCount")).get("value"), SECONDS, "the first messages move")
-    leaving.kill9()
-    leaving.start()
-    assert leaving.stop(SECONDS) == 0
+    if victim == "leaving":
+        leaving.kill9()
+        leaving.start()
+        assert leaving.ask(read(jolokia.queue("many"), "MessageCount")).get("value", 0) == 0, "it finishes before it serves"
+    else:
+        target.kill9()
+        target.start()
+        assert leaving.process.wait(SECONDS) == 0
     assert count(target, "many") == total

@@ -30,7 +30,7 @@ use endpoint::Discovered;
 
 pub(crate) use endpoint::{Endpoint, group_name, static_connectors};
 pub(crate) use link::{Bridge, Control};
-pub(crate) use scale_down::Departed;
+pub(crate) use scale_down::{Departed, announced};
 pub(crate) use target::Target;
 
 /// The most messages of one queue that may be sent and not durably acknowledged, over all of its bridges. The target's cache

@@ -22,6 +22,13 @@ pub(crate) struct Departed {
     pub target: Arc<str>,
 }
 
+impl Departed {
+    /// Whether it is this member of the cluster connection with this index.
+    pub fn is(&self, connection: usize, node: &str) -> bool {
+        self.connection == connection && *self.node == *node
+    }
+}
+
 impl Bridges {
     pub(crate) fn has_departed_members(&self) -> bool {
         !self.departed.is_empty()
@@ -31,9 +38,24 @@ impl Bridges {
         std::mem::take(&mut self.departed)
     }
 
-    /// Whether a node is in the topology.
-    pub(crate) fn is_announced(&self, node: &str) -> bool {
-        self.members.iter().any(|it| *it.node_id == *node)
+    /// Pauses or resumes the bridge to a member that has scaled down, if it has one again.
+    pub(crate) fn pause_member(
+        &mut self,
+        router: &mut Router,
+        departed: &Departed,
+        is_paused: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let (before, after) = match is_paused {
+            true => (Control::Started, Control::Paused),
+            false => (Control::Paused, Control::Started),
+        };
+        let found = self.to_members().find(|(_, bridge, to)| {
+            bridge.control == before && departed.is(to.index, &to.member.node_id)
+        });
+        if let Some(id) = found.map(|(id, ..)| id) {
+            self.control(router, id, after, turn);
+        }
     }
 
     /// The addresses of a member's brokers, or this broker's own.
@@ -110,7 +132,7 @@ fn endpoints_of(cx: &Context, member: &Member) -> impl Iterator<Item = Endpoint>
 }
 
 /// An address that no connector may name gets the parameters of the cluster's connectors.
-fn announced(cx: &Context, address: &Arc<str>) -> Endpoint {
+pub(crate) fn announced(cx: &Context, address: &Arc<str>) -> Endpoint {
     let cluster = &cx.settings.cluster;
     let connection = cluster.connections.first();
     let model = connection.map(|it| {

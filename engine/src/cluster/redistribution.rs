@@ -19,6 +19,8 @@ pub(crate) struct Redistribution {
     pub scan: Option<QueueId>,
     /// Queues that wait for capacity on a member's store-and-forward queue.
     pub stalled: BTreeMap<MemberId, BTreeSet<QueueId>>,
+    /// This node scales down. A message that it has sent to its target must not move to another node as well.
+    pub is_suspended: bool,
     /// When `redistribution-delay` ends for each queue that waits for it.
     due: BTreeMap<QueueId, Instant>,
     by_time: BTreeSet<(Instant, QueueId)>,

@@ -14,6 +14,11 @@ impl Engine {
         self.scale_downs.begin(first, stops, turn);
     }
 
+    /// Continues what the last run has left unfinished: this node's scale-down, and the redirects for members that have scaled down.
+    pub fn restore_scale_downs(&mut self, turn: &mut Turn<'_>) {
+        self.scale_downs.restore(&self.router, turn);
+    }
+
     /// Whether a scale-down is under way.
     pub fn is_scaling_down(&self) -> bool {
         self.scale_downs.is_departing()

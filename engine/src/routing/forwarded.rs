@@ -19,6 +19,7 @@ use hind_model::message::properties::{
 use hind_model::message::{Message, PropertiesBuilder, Value};
 
 use super::choose::takes;
+use super::cluster::relay::{relay, relayed_from};
 use super::named::{Named, ids_in, reaches};
 use super::undelivered::{Cause, copy_of};
 use super::{Router, Target, bridge_id};
@@ -51,6 +52,10 @@ pub(crate) fn receive(
     if !cx.acts_as_member(from, session) {
         restrict(cx, &mut send.message, true);
         return router.send_with(from, session, send, unit, turn);
+    }
+    if let Some(source) = relayed_from(&cx.settings, &send.message) {
+        relay(router, from, (&send.message, source), unit, turn);
+        return Ok(());
     }
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
         return router.send_with(from, session, send, unit, turn);
@@ -204,7 +209,7 @@ fn routing_of(router: &Router, message: &Message, id: QueueId) -> Option<Routing
     reaches(&router.cx, message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
 }
 
-/// The remote bindings for the ids that a third node has given its queues, and whether each id has one. The header does
+/// The remote bindings for the ids that a third node has given its queues, and whether each id has one. Artemis does
 /// not name that node, so the first queue with the id that the address reaches is taken.
 fn bindings_of_third_node(router: &Router, message: &Message, ids: &[QueueId]) -> (Named, bool) {
     let (bindings, address) = (

@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::ha::connector::Connector;
 use hind_model::id::{ConnectionId, PreparedId, QueueId};
 use hind_model::scale_down::{Destination, Step};
 use hind_model::time::Instant;
@@ -15,12 +14,15 @@ use hind_model::time::Instant;
 use super::drain::Drain;
 use super::link::{Dialer, LinkState, Target, TargetLink};
 use super::steps::{self, IdPosition};
+use super::stored::{self, StoredTarget};
 use super::{Parts, ScaleDownEnd, clients};
 use crate::bridge::Endpoint;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::queue::Queue;
+use crate::routing::Router;
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::transaction::scaled_down::forget_handed_over;
 use crate::turn::Turn;
 
@@ -36,6 +38,8 @@ const LOG_PERIOD: Duration = Duration::from_secs(10);
 const TICK: Duration = Duration::from_millis(100);
 /// The most queues that one step creates.
 const QUEUES_MAX: usize = 256;
+/// The most passes over the rest. A queue of notifications gets new messages from every pass.
+const PASSES_MAX: u32 = 8;
 
 /// What the scale-down waits for.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -71,8 +75,8 @@ enum Stage {
 pub(super) struct Departure {
     stage: Stage,
     pub link: TargetLink,
-    /// The connector that an operator has named.
-    first: Option<Connector>,
+    /// The connector that an operator has named, or the address of the target before a restart.
+    first: Option<Endpoint>,
     /// The node stops afterwards.
     pub stops: bool,
     /// Messages from members are no longer taken.
@@ -81,6 +85,7 @@ pub(super) struct Departure {
     dismissed: BTreeSet<ConnectionId>,
     moved: u64,
     branches: u64,
+    passes: u32,
     progress: Progress,
     due: Instant,
 }
@@ -98,12 +103,13 @@ struct Progress {
 }
 
 impl Departure {
-    pub fn new(first: Option<Connector>, turn: &mut Turn<'_>) -> Self {
+    /// `target` is set if an earlier run has begun the hand-over.
+    pub fn new(first: Option<Endpoint>, target: Option<Arc<str>>, turn: &mut Turn<'_>) -> Self {
         let now = turn.now.monotonic;
         log(ScaleDownEvent::Began, turn);
         Self {
             stage: Stage::Target,
-            link: TargetLink::new(None, now),
+            link: TargetLink::new(target, now),
             first,
             stops: false,
             is_closed: false,
@@ -111,6 +117,7 @@ impl Departure {
             dismissed: BTreeSet::new(),
             moved: 0,
             branches: 0,
+            passes: 0,
             progress: Progress {
                 at: now,
                 chunk: 0,
@@ -240,22 +247,23 @@ impl Departure {
     fn connect(&mut self, parts: &mut Parts<'_>, now: Instant) {
         let (cx, bridges) = (&parts.router.cx, &*parts.bridges);
         let settings = cx.settings.cluster.scale_down.as_ref();
+        let wanted = self.link.wanted.clone();
         let addresses = |target: Option<&Target>| {
-            let (first, others) = match target {
-                Some(it) => (
-                    Some(it.endpoint.clone()),
-                    bridges.endpoints_of_node(cx, &it.node_id),
-                ),
-                None => (
-                    self.first.as_ref().map(Endpoint::of),
-                    bridges.scale_down_endpoints(cx),
-                ),
-            };
-            first.into_iter().chain(others).collect()
+            let first = target.map(|it| &it.endpoint).or(self.first.as_ref());
+            let mut all = Vec::from_iter(first.cloned());
+            all.extend(
+                wanted
+                    .iter()
+                    .flat_map(|it| bridges.endpoints_of_node(cx, it)),
+            );
+            if target.is_none() {
+                all.extend(bridges.scale_down_endpoints(cx));
+            }
+            all
         };
         // The target's backup may have taken over, and need not name the group.
         let group = settings.and_then(|it| it.group_name.clone());
-        let group = group.filter(|_| self.link.target.is_none());
+        let group = group.filter(|_| wanted.is_none());
         self.link.connect((cx, parts.dialer), group, addresses, now);
     }
 
@@ -267,6 +275,10 @@ impl Departure {
         turn: &mut Turn<'_>,
     ) {
         if self.stage == Stage::Target {
+            // After a restart, the target may already have messages of a Core bridge's queue.
+            if self.link.wanted.is_some() {
+                parts.bridges.stop_all(parts.router, false, turn);
+            }
             return;
         }
         let has_clients = clients::dismiss(&parts.router.cx, &mut self.dismissed, turn);
@@ -288,7 +300,7 @@ impl Departure {
         let (cx, start) = (&mut parts.router.cx, IdPosition::default);
         cx.spend(1);
         self.stage = match self.stage.clone() {
-            Stage::Target => self.found_target(turn),
+            Stage::Target => self.found_target(cx, turn),
             Stage::Clients | Stage::Ended { .. } => return false,
             Stage::Queues(after) => self.create_queues(cx, after, turn),
             Stage::Branches(prepared) => self.prepare_branch(parts, prepared, turn),
@@ -301,22 +313,30 @@ impl Departure {
                     Stage::Forwarding(u64::MAX)
                 }
             },
-            Stage::Forwarding(before) => match parts.bridges.cluster_backlog(cx) {
-                0 => Stage::Bridges,
-                left if left < before => Stage::Forwarding(left),
-                _ if turn.now.monotonic.since(self.progress.at) >= GRACE => Stage::Bridges,
-                _ => return false,
-            },
+            Stage::Forwarding(before) => {
+                match parts.bridges.cluster_backlog(cx) + redirect_backlog(parts.router) {
+                    0 => Stage::Bridges,
+                    left if left < before => Stage::Forwarding(left),
+                    _ if turn.now.monotonic.since(self.progress.at) >= GRACE => Stage::Bridges,
+                    _ => return false,
+                }
+            }
             Stage::Bridges => match parts.bridges.stop_all(parts.router, true, turn) {
                 true => return false,
-                false => REST,
+                false => {
+                    self.passes = 1;
+                    REST
+                }
             },
             Stage::Rest { after, is_repeated } => match self.drain_next(parts, after, turn) {
                 Some((after, has_messages)) => Stage::Rest {
                     after,
                     is_repeated: is_repeated || has_messages,
                 },
-                None if is_repeated => REST,
+                None if is_repeated && self.passes < PASSES_MAX => {
+                    self.passes += 1;
+                    REST
+                }
                 None => Stage::BridgeIds(start()),
             },
             Stage::BridgeIds(at) => match self.send_ids(cx, at, true, turn) {
@@ -338,11 +358,22 @@ impl Departure {
             .expect("an idle link has a target")
     }
 
-    fn found_target(&mut self, turn: &mut Turn<'_>) -> Stage {
+    fn found_target(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> Stage {
         let Target {
             node_id, endpoint, ..
         } = self.target();
         let (target, address) = (Arc::clone(node_id), Arc::clone(&endpoint.address));
+        let stored = StoredTarget {
+            node_id: Arc::clone(&target),
+            address: Arc::clone(&address),
+        };
+        stored::store(
+            cx,
+            Arc::clone(&cx.node_id),
+            &stored,
+            self.link.connection,
+            turn,
+        );
         log(ScaleDownEvent::Connected { target, address }, turn);
         self.due = turn.now.monotonic;
         Stage::Clients
@@ -434,16 +465,19 @@ impl Departure {
         if steps::is_lasting(&router.cx, queue) {
             return Some(steps::namesake(&router.cx, queue));
         }
-        let mut members = router.cluster.members.iter();
-        let (id, member) = members.find(|(_, it)| it.queue == queue.id())?;
-        if !matches!(self.stage, Stage::Rest { .. }) {
+        let node = queue.name().rsplit('.').next()?;
+        if !matches!(self.stage, Stage::Rest { .. })
+            || !is_store_and_forward(&router.cx.settings, queue.name())
+        {
             None
-        } else if member.node_id == target.node_id {
+        } else if *node == *target.node_id {
             Some(Destination::Target)
-        } else if target.is_hind && parts.bridges.is_announced(&member.node_id) {
+        } else if target.is_hind && stored::target_of(&router.cx, node).is_none() {
             Some(Destination::ThirdNode)
         } else {
-            // Artemis would pass a message on to only one of its queues, and to none if that node has stopped.
+            // That node has scaled down, or the target is Artemis, which would pass a message on to only one of its queues.
+            let mut members = router.cluster.members.iter();
+            let (id, _) = members.find(|(_, it)| it.queue == queue.id())?;
             Some(Destination::Replaced(Arc::new(steps::queues_of(
                 router, *id,
             ))))
@@ -460,6 +494,8 @@ impl Departure {
             kept: durable.map(|it| state.message_count(it.id())).sum(),
         };
         log(event, turn);
+        let cx = &mut parts.router.cx;
+        stored::remove(cx, &Arc::clone(&cx.node_id), turn);
         self.link.close(parts.dialer, turn);
         Stage::Ended { is_complete: true }
     }
@@ -470,6 +506,13 @@ const REST: Stage = Stage::Rest {
     after: QueueId(0),
     is_repeated: false,
 };
+
+/// The messages that wait for members that have scaled down.
+fn redirect_backlog(router: &Router) -> u64 {
+    let (cx, members) = (&router.cx, router.cluster.members.values());
+    let departed = members.filter(|it| stored::target_of(cx, &it.node_id).is_some());
+    departed.map(|it| cx.state.message_count(it.queue)).sum()
+}
 
 fn log(event: ScaleDownEvent, turn: &mut Turn<'_>) {
     turn.notices.push(Notice::ScaleDown(event));

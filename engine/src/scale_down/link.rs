@@ -77,7 +77,7 @@ pub(super) enum LinkState {
 #[derive(Debug)]
 pub(super) struct TargetLink {
     /// The only node that is accepted; `None`: the first other one.
-    wanted: Option<Arc<str>>,
+    pub wanted: Option<Arc<str>>,
     pub target: Option<Target>,
     pub state: LinkState,
     pub attempt: Option<u64>,

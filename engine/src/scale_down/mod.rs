@@ -10,6 +10,9 @@ mod drain;
 mod link;
 mod redirect;
 mod steps;
+mod stored;
+
+use std::sync::Arc;
 
 use hind_model::command::Send;
 use hind_model::event::Event;
@@ -18,10 +21,11 @@ use hind_model::id::ConnectionId;
 use hind_model::outgoing::Report;
 use hind_model::time::{Instant, Now};
 
-use crate::bridge::Bridges;
+use crate::bridge::{Bridges, Departed, Endpoint, announced};
 use crate::context::Context;
 use crate::management::facts::ScaleDownEnd;
 use crate::routing::Router;
+use crate::routing::cluster::redistribute::note_new_settings;
 use crate::turn::Turn;
 use departure::Departure;
 pub(crate) use link::Dialer;
@@ -46,8 +50,35 @@ pub(crate) struct ScaleDowns {
 impl ScaleDowns {
     /// Begins this node's scale-down, unless it has begun. `first` is tried before the configured targets.
     pub fn begin(&mut self, first: Option<Connector>, stops: bool, turn: &mut Turn<'_>) {
-        let new = || Box::new(Departure::new(first, turn));
+        let new = || Box::new(Departure::new(first.as_ref().map(Endpoint::of), None, turn));
         self.departure.get_or_insert_with(new).stops |= stops;
+    }
+
+    /// Continues the hand-overs that the journal lists as unfinished.
+    pub fn restore(&mut self, router: &Router, turn: &mut Turn<'_>) {
+        let cx = &router.cx;
+        if let Some(target) = stored::target_of(cx, &cx.node_id) {
+            let first = Some(announced(cx, &target.address));
+            let new = || Box::new(Departure::new(first, Some(target.node_id), turn));
+            self.departure.get_or_insert_with(new);
+        }
+        for member in router.cluster.members.values() {
+            if let Some(target) = stored::target_of(cx, &member.node_id) {
+                let departed = Departed {
+                    connection: member.connection,
+                    node: Arc::clone(&member.node_id),
+                    target: target.node_id,
+                };
+                if !self.has_redirect(&departed) {
+                    self.redirects.push(Redirect::restored(departed, turn));
+                }
+            }
+        }
+    }
+
+    fn has_redirect(&self, departed: &Departed) -> bool {
+        let mut all = self.redirects.iter();
+        all.any(|it| it.departed.is(departed.connection, &departed.node))
     }
 
     /// Whether this node's scale-down has begun, and has not ended.
@@ -87,9 +118,11 @@ impl ScaleDowns {
         turn: &mut Turn<'_>,
     ) -> Option<ScaleDownEnd> {
         for departed in bridges.take_departed_members() {
-            let redirect = Redirect::new(departed, router, turn);
-            self.redirects.push(redirect);
+            if !self.has_redirect(&departed) {
+                self.redirects.push(Redirect::new(departed, router, turn));
+            }
         }
+        router.cluster.redistribution.is_suspended = self.departure.is_some();
         let is_last_pass = self.departure.as_ref().is_some_and(|it| it.takes_all());
         let dialer = &mut self.dialer;
         let mut parts = Parts {
@@ -97,20 +130,27 @@ impl ScaleDowns {
             bridges,
             dialer,
         };
-        self.redirects.retain_mut(|redirect| {
-            let goes_on = !is_last_pass && redirect.proceed(&mut parts, turn);
-            if !goes_on {
-                redirect.end(&mut parts, turn);
+        let is_over = |it: &mut Redirect| is_last_pass || !it.proceed(&mut parts, turn);
+        for mut redirect in Vec::from_iter(self.redirects.extract_if(.., is_over)) {
+            redirect.end(&mut parts, turn);
+            let node = &redirect.departed.node;
+            // The last pass takes over the queue, and must know that its member has left.
+            if !is_last_pass && self.redirects.iter().all(|it| it.departed.node != *node) {
+                stored::remove(&mut parts.router.cx, node, turn);
             }
-            goes_on
-        });
+        }
         self.departure.as_mut()?.proceed(&mut parts, stuck, turn)
     }
 
     /// Forgets a scale-down that has ended, so that the node can serve.
     pub fn resume(&mut self, router: &mut Router, bridges: &mut Bridges, turn: &mut Turn<'_>) {
         if self.departure.take_if(|it| it.has_ended()).is_some() {
+            let own = Arc::clone(&router.cx.node_id);
+            stored::remove(&mut router.cx, &own, turn);
+            router.cluster.redistribution.is_suspended = false;
+            note_new_settings(router);
             bridges.start_all(router, turn);
+            self.restore(router, turn);
         }
     }
 

@@ -3,18 +3,23 @@
 //!
 //! The messages keep their duplicate ids, so the target recognises those that the member had already taken. The member's bindings
 //! stay until the target has its queues, so that no subscription misses a message meanwhile.
+//!
+//! A member that comes back takes its messages itself. Its bridge is paused until none of them can be at the target too.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::scale_down::{Destination, Step};
 use hind_model::time::Instant;
 
 use super::drain::Drain;
 use super::link::{LinkState, TargetLink};
+use super::stored::{self, StoredTarget};
 use super::{Parts, steps};
 use crate::bridge::Departed;
 use crate::cluster::member::{Member, MemberId};
+use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::routing::Router;
@@ -24,6 +29,10 @@ use crate::turn::Turn;
 const HEAD_START: Duration = Duration::from_secs(3);
 /// The time in which this node hears of the target's new queues.
 const LINGER: Duration = Duration::from_secs(1);
+/// How often that time is repeated while a subscription is missing there. It may have been deleted.
+const LINGERS_MAX: u32 = 60;
+/// How long a member that has come back waits for a target that takes nothing.
+const STALL: Duration = Duration::from_secs(60);
 /// A redirect that takes longer than this is logged with its last error.
 const WARN_AFTER: Duration = Duration::from_secs(10);
 const TICK: Duration = Duration::from_millis(100);
@@ -31,12 +40,15 @@ const TICK: Duration = Duration::from_millis(100);
 /// The redirect of one member's messages.
 #[derive(Debug)]
 pub(super) struct Redirect {
-    departed: Departed,
+    pub departed: Departed,
     pub link: TargetLink,
     drain: Option<Drain>,
     moved: u64,
     /// When the member may be forgotten; `None` until the target has been asked for its queues.
     ends_at: Option<Instant>,
+    lingers: u32,
+    /// Since when the queue may hold messages that the target has stored; renewed when one moves.
+    in_doubt_since: Option<Instant>,
     /// The connections that the link had lost when that was asked.
     losses: u32,
     warn_at: Option<Instant>,
@@ -44,9 +56,35 @@ pub(super) struct Redirect {
 }
 
 impl Redirect {
-    pub fn new(departed: Departed, router: &Router, turn: &Turn<'_>) -> Self {
-        let now = turn.now.monotonic;
+    /// Begins the redirect of a member that has just named its target.
+    pub fn new(departed: Departed, router: &mut Router, turn: &mut Turn<'_>) -> Self {
+        let target = StoredTarget {
+            node_id: Arc::clone(&departed.target),
+            address: Arc::default(),
+        };
+        // A new connection waits until everything is durable.
+        stored::store(
+            &mut router.cx,
+            Arc::clone(&departed.node),
+            &target,
+            None,
+            turn,
+        );
         let is_hind = member(router, &departed).is_some_and(|(_, it)| it.is_hind);
+        Self::begin(departed, is_hind, turn.now.monotonic)
+    }
+
+    /// Continues a redirect that was interrupted.
+    pub fn restored(departed: Departed, turn: &Turn<'_>) -> Self {
+        let now = turn.now.monotonic;
+        Self {
+            ends_at: None,
+            in_doubt_since: Some(now),
+            ..Self::begin(departed, true, now)
+        }
+    }
+
+    fn begin(departed: Departed, is_hind: bool, now: Instant) -> Self {
         let start = if is_hind { now } else { now.after(HEAD_START) };
         Self {
             link: TargetLink::new(Some(Arc::clone(&departed.target)), start),
@@ -55,6 +93,8 @@ impl Redirect {
             moved: 0,
             // Hind has created all its queues at the target.
             ends_at: is_hind.then(|| now.after(LINGER)),
+            lingers: 0,
+            in_doubt_since: None,
             losses: 0,
             warn_at: Some(now.after(WARN_AFTER)),
             due: now,
@@ -65,27 +105,33 @@ impl Redirect {
     pub fn proceed(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
         let (router, now) = (&mut *parts.router, turn.now.monotonic);
         self.due = now.after(TICK);
-        // A member that has come back takes its messages itself.
-        let Some((id, member)) = member(router, &self.departed).filter(|it| !it.1.is_connected)
-        else {
+        parts
+            .bridges
+            .pause_member(router, &self.departed, true, turn);
+        let Some((id, member)) = member(router, &self.departed) else {
             return false;
         };
-        let queue = member.queue;
-        if let Some(drain) = &mut self.drain {
-            self.moved += drain.proceed(&mut router.cx, &self.link, turn);
+        let (queue, is_back) = (member.queue, member.is_connected);
+        self.watch_drain(&mut router.cx, turn);
+        let is_empty = router.cx.state.message_count(queue) == 0;
+        let doubt = self.in_doubt_since.filter(|_| !is_empty);
+        if is_back && doubt.is_none_or(|since| now.since(since) >= STALL) {
+            return false;
         }
         if self.link.state == LinkState::Busy {
             return true;
         }
-        if let Some(drain) = self.drain.take() {
-            drain.end(&mut router.cx);
-        }
         if std::mem::replace(&mut self.losses, self.link.losses) != self.link.losses {
             self.ends_at = None;
         }
-        let is_empty = router.cx.state.message_count(queue) == 0;
         match (self.ends_at, self.link.state) {
             (Some(end), _) if is_empty && now < end => {}
+            (Some(_), _)
+                if is_empty && self.lingers < LINGERS_MAX && !self.is_replaced(router, id) =>
+            {
+                self.lingers += 1;
+                self.ends_at = Some(now.after(LINGER));
+            }
             (Some(_), _) if is_empty => {
                 self.forget_member(router, turn);
                 return false;
@@ -100,9 +146,36 @@ impl Redirect {
                 let destination = Destination::Replaced(Arc::new(steps::queues_of(router, id)));
                 self.drain =
                     Drain::begin(&mut router.cx, &mut self.link, (queue, destination), turn);
+                self.in_doubt_since.get_or_insert(now);
             }
         }
         true
+    }
+
+    fn watch_drain(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let moved = (self.drain.as_mut()).map_or(0, |it| it.proceed(cx, &self.link, turn));
+        self.moved += moved;
+        if moved > 0 {
+            self.in_doubt_since = Some(turn.now.monotonic);
+        }
+        if let Some(drain) = self.drain.take_if(|_| self.link.state != LinkState::Busy) {
+            drain.end(cx);
+            self.in_doubt_since
+                .take_if(|_| self.link.state == LinkState::Idle);
+        }
+    }
+
+    /// Whether this node knows each subscription of the member at the target.
+    fn is_replaced(&self, router: &Router, member: MemberId) -> bool {
+        let (cluster, target) = (&router.cluster, &self.departed.target);
+        let id = cluster.find_member(self.departed.connection, target);
+        let is_known = |queue: &str| {
+            let name = format!("{queue}{target}");
+            id.is_some_and(|id| cluster.bindings.find(id, &name).is_some())
+        };
+        let mut queues = steps::queues_of(router, member).into_values();
+        *target == router.cx.node_id
+            || queues.all(|it| it.routing == Some(RoutingType::Anycast) || is_known(&it.queue))
     }
 
     /// Ends the redirect, complete or not.
@@ -111,6 +184,7 @@ impl Redirect {
             drain.end(&mut parts.router.cx);
         }
         self.link.close(parts.dialer, turn);
+        (parts.bridges).pause_member(parts.router, &self.departed, false, turn);
     }
 
     fn connect(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a node remembers for its cluster: the queues of message groups, and deleted retained messages. FORMAT.md, "Cluster
-//! entries".
+//! What a node remembers for its cluster: the queues of message groups, deleted retained messages, and unfinished scale-downs.
+//! FORMAT.md, "Cluster entries".
 //!
 //! Each entry is stored as an unreadable security setting. Level 1 keeps and ignores such a record, whereas a new kind of record
 //! would keep release 0.1.0 from opening the journal, or from following it as a backup.
@@ -24,6 +24,8 @@ pub(crate) enum Table {
     Groups,
     /// The key is the address of a deleted retained message; the value is empty if a client of this node deleted it.
     Deletions,
+    /// The key is the id of a node that scales down; the value is its target's address, a space, and its target's node id.
+    ScaleDowns,
 }
 
 impl Table {
@@ -32,6 +34,7 @@ impl Table {
         match self {
             Self::Groups => "\0group\0",
             Self::Deletions => "\0deleted\0",
+            Self::ScaleDowns => "\0scale-down\0",
         }
     }
 }
@@ -66,7 +69,7 @@ impl Entry {
     /// `None` for a setting that an operator has made.
     pub(super) fn read(record: &SettingRecord) -> Option<Self> {
         let (time, value) = record.text.strip_prefix('@')?.split_once(' ')?;
-        let mut tables = [Table::Groups, Table::Deletions].into_iter();
+        let mut tables = [Table::Groups, Table::Deletions, Table::ScaleDowns].into_iter();
         let (table, key) =
             tables.find_map(|it| Some((it, record.name.strip_prefix(it.prefix())?)))?;
         Some(Self {
@@ -89,6 +92,7 @@ pub(crate) fn weight(key: &str, value: &str) -> usize {
 pub(crate) struct ClusterEntries {
     pub groups: Entries,
     pub deletions: Entries,
+    pub scale_downs: Entries,
 }
 
 impl ClusterEntries {
@@ -97,6 +101,7 @@ impl ClusterEntries {
         let entries = match entry.table {
             Table::Groups => &mut self.groups,
             Table::Deletions => &mut self.deletions,
+            Table::ScaleDowns => &mut self.scale_downs,
         };
         if let Some(&before) = entries.by_key.get(&entry.key) {
             if before != entry.id {
@@ -115,11 +120,13 @@ impl ClusterEntries {
     pub(super) fn remove(&mut self, id: SettingId) {
         self.groups.remove(id);
         self.deletions.remove(id);
+        self.scale_downs.remove(id);
     }
 
     /// The record of an entry, for compaction.
     pub(super) fn record(&self, id: SettingId) -> Option<SettingRecord> {
-        let found = (self.groups.by_id.get(&id)).or_else(|| self.deletions.by_id.get(&id));
+        let tables = [&self.groups, &self.deletions, &self.scale_downs];
+        let found = tables.into_iter().find_map(|it| it.by_id.get(&id));
         found.map(Entry::setting)
     }
 }
@@ -175,6 +182,13 @@ mod tests {
                 "@17 q node",
             ),
             (Table::Deletions, "a.b", "", "\0deleted\0a.b", "@17 "),
+            (
+                Table::ScaleDowns,
+                "n",
+                "h:1 t",
+                "\0scale-down\0n",
+                "@17 h:1 t",
+            ),
         ] {
             let entry = Entry {
                 id: SettingId(5),

@@ -26,12 +26,15 @@ pub(crate) fn begin(node: &mut Node, first: Option<Connector>, now: Now, effects
     }
 }
 
-/// Opens the acceptors of a node that has become active, unless it is a backup that scales down instead.
+/// Opens the acceptors of a node that has become active, unless it is a backup that scales down instead, or has a scale-down
+/// to finish first.
 pub(crate) fn begin_or_open(node: &mut Node, now: Now, effects: &mut Effects) {
-    if scales_down_on(node, ScaleDownTrigger::Activation) {
-        let turn = &mut turn(now, &mut node.storage, effects);
+    let is_due = scales_down_on(node, ScaleDownTrigger::Activation);
+    let turn = &mut turn(now, &mut node.storage, effects);
+    node.engine.restore_scale_downs(turn);
+    if is_due {
         node.engine.scale_down(None, false, turn);
-    } else {
+    } else if !node.engine.is_scaling_down() {
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }
@@ -43,9 +46,11 @@ pub(crate) fn ended(node: &mut Node, end: ScaleDownEnd, now: Now, effects: &mut 
     if !matches!(node.activation, Stage::Serving) {
         return;
     }
+    let awaits_primary =
+        scales_down_on(node, ScaleDownTrigger::Activation) && allows_failback(node);
     if end.stops {
         node.stop(now, effects);
-    } else if !end.is_complete || !allows_failback(node) {
+    } else if !end.is_complete || !awaits_primary {
         let turn = &mut turn(now, &mut node.storage, effects);
         node.engine.resume_after_scale_down(turn);
         effects.notices.push(Notice::Active);

@@ -22,7 +22,8 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
 use hind_model::id::DownloadId;
 use hind_model::message::properties::{
-    BRIDGE_DUPLICATE_ID, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE, is_forwarding_header,
+    BRIDGE_DUPLICATE_ID, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO,
+    is_forwarding_header,
 };
 use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
 use hind_model::outgoing::Forward;
@@ -42,6 +43,10 @@ const WHOLE_TO_HIND_MAX: u64 = 32 * 1024 * 1024;
 /// The place of the message id in a duplicate id. The node id precedes it, as in Artemis, and a digest of the queue's name
 /// follows: the target keeps a cache for each of the sender's queues.
 const MESSAGE_ID: std::ops::Range<usize> = 16..24;
+
+/// The duplicate id of a message that the target of a scale-down relays to a third node, which may have had it under that id.
+/// The target keeps it on its store-and-forward queue like any property whose name begins with [`ROUTE_TO`].
+const RELAYED_ID: &str = "_AMQ_ROUTE_TO_DUP";
 
 /// What to send for a message.
 #[derive(Debug)]
@@ -158,9 +163,7 @@ impl Encoder {
         let mut properties =
             PropertiesBuilder::with_capacity(message.properties.encoded().len() + 80);
         if self.forward.duplicate_detection {
-            let mut id = self.duplicate_id;
-            id[MESSAGE_ID].copy_from_slice(&message.id.0.to_be_bytes());
-            properties.push(BRIDGE_DUPLICATE_ID, Value::Bytes(&id));
+            self.push_ids(&message, route, &mut properties);
         }
         for (name, ids) in route {
             properties.push(name, Value::Bytes(ids));
@@ -190,6 +193,26 @@ impl Encoder {
             routing: *routing,
             headers,
         }
+    }
+
+    /// Adds the duplicate id, and what the target of a scale-down needs to relay the message.
+    fn push_ids(&self, message: &Message, route: &[(&str, &[u8])], out: &mut PropertiesBuilder) {
+        let mut own = self.duplicate_id;
+        own[MESSAGE_ID].copy_from_slice(&message.id.0.to_be_bytes());
+        let id = (message.properties.get(RELAYED_ID)).unwrap_or(Value::Bytes(&own));
+        let Some((_, queues)) = route.iter().find(|(name, _)| *name == SCALE_DOWN_TO) else {
+            out.push(BRIDGE_DUPLICATE_ID, id);
+            return;
+        };
+        // This hop has a cache of its own: the target gets the message again under `id` if the third node scales down to it.
+        let mut hop = own;
+        hop[MESSAGE_ID.end] ^= 1;
+        out.push(BRIDGE_DUPLICATE_ID, Value::Bytes(&hop));
+        out.push(RELAYED_ID, id);
+        out.push(
+            &format!("{ROUTE_TO}{}", self.forward.queue),
+            Value::Bytes(queues),
+        );
     }
 
     /// The embedding, if the message needs it.

@@ -128,6 +128,17 @@ fn route_copy(
         properties: properties.finish(),
         ..message.clone()
     };
+    route_to_store_and_forward(router, copy, queue, scheduled, turn)
+}
+
+/// Routes a copy that has its id and its headers.
+pub(super) fn route_to_store_and_forward(
+    router: &mut Router,
+    copy: Message,
+    queue: QueueId,
+    scheduled: u64,
+    turn: &mut Turn<'_>,
+) -> Option<Routed> {
     let mut chosen = Chosen::default();
     chosen.add(router.cx.state.queues.get(queue)?, &copy);
     Some(Routed {

@@ -135,7 +135,7 @@ pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.
-fn name_prefix(settings: &Settings, connection: usize) -> String {
+pub(super) fn name_prefix(settings: &Settings, connection: usize) -> String {
     let cluster = &settings.cluster;
     let name = cluster
         .connections

@@ -14,6 +14,7 @@ pub(crate) mod members;
 pub(crate) mod mqtt;
 pub(crate) mod outbound;
 pub(crate) mod redistribute;
+pub(super) mod relay;
 pub(super) mod remote_address;
 pub(super) mod retained;
 mod stored;

@@ -143,8 +143,9 @@ fn demands_for(router: &Router, queue: &Queue) -> Vec<Demand> {
 
 /// Moves one portion of the messages of a queue whose redistribution has started.
 pub(crate) fn redistribute(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+    let is_suspended = router.cluster.redistribution.is_suspended;
     let queue = router.cx.state.queues.get(id);
-    let Some(queue) = queue.filter(|it| it.is_redistributing()) else {
+    let Some(queue) = queue.filter(|it| it.is_redistributing() && !is_suspended) else {
         return;
     };
     let cost = 1 + queue.redistribution_cost() / 4;

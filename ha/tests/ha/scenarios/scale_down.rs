@@ -92,18 +92,43 @@ fn without_a_target_the_node_stops_with_its_messages() {
     assert_stopped_with_its_message(broker);
 }
 
-#[test]
-fn a_target_that_takes_nothing_ends_the_scale_down() {
-    let mut broker = stopping();
-    let id = take_dial(&mut broker).expect("a dial");
+/// Accepts the next attempt as the node with this id.
+fn accept(broker: &mut Broker, node_id: &str) {
+    let id = take_dial(broker).expect("a dial");
     broker.input(Input::Connected(ConnectionId(MACHINE)));
-    let (node_id, is_hind) = (Some("target".into()), true);
+    let (node_id, is_hind) = (Some(node_id.into()), true);
     for report in [Report::Opened, Report::Established { node_id, is_hind }] {
         broker.ask(MACHINE, Command::Outgoing(id, Box::new(report)));
     }
+}
+
+#[test]
+fn a_target_that_takes_nothing_ends_the_scale_down() {
+    let mut broker = stopping();
+    accept(&mut broker, "target");
     assert!(failure(&mut broker).contains("has taken nothing for 60 s"));
     broker.input(Input::Disconnected(ConnectionId(MACHINE)));
     assert_stopped_with_its_message(broker);
+}
+
+#[test]
+fn a_restarted_node_looks_for_the_same_target_before_it_serves() {
+    let mut broker = stopping();
+    accept(&mut broker, "target");
+    broker.host_commands.clear();
+    broker.crash_and_come_up();
+    assert!(!broker.host_commands.contains(&HostCommand::Open));
+    accept(&mut broker, "another");
+    let is_hang_up = |it: &HostCommand| matches!(it, HostCommand::Outgoing(Request::HangUp(_)));
+    assert!(broker.host_commands.iter().any(is_hang_up));
+
+    broker.crash_and_come_up();
+    failure(&mut broker);
+    assert_eq!(broker.host_commands.last(), Some(&HostCommand::Open));
+    broker.host_commands.clear();
+    broker.crash_and_come_up();
+    assert!(broker.host_commands.contains(&HostCommand::Open));
+    assert_eq!(broker.queue_len("q"), Some(1));
 }
 
 #[test]

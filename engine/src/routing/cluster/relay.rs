@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Takes over the messages that a Hind node, as it scales down, still holds for a third node.
+//!
+//! Each goes to this node's store-and-forward queue for that node, with the queue ids and the duplicate id that it has. So it
+//! waits there if that node is down, and is recognised if that node has already had it.
+
+use hind_model::id::{ConnectionId, MessageId};
+use hind_model::message::properties::{
+    ROUTE_TO, SCALE_DOWN_TO, SCHEDULED_DELIVERY, is_forwarding_header,
+};
+use hind_model::message::{Message, PropertiesBuilder};
+
+use super::forward::route_to_store_and_forward;
+use super::members::name_prefix;
+use crate::routing::Router;
+use crate::settings::Settings;
+use crate::settings::store_and_forward::is_store_and_forward;
+use crate::turn::{Turn, Unit};
+
+/// The sender's store-and-forward queue that a member's message comes from, if the message is to be relayed.
+pub(crate) fn relayed_from<'a>(settings: &Settings, message: &'a Message) -> Option<&'a str> {
+    if !(message.properties).has_name(|name| name == SCALE_DOWN_TO.as_bytes()) {
+        return None;
+    }
+    let names = message.properties.iter().map(|(name, _)| name);
+    let mut queues = names.filter_map(|name| name.strip_prefix(ROUTE_TO));
+    queues.find(|queue| is_store_and_forward(settings, queue))
+}
+
+/// Stores a message from the sender's queue `source` together with `unit`.
+pub(crate) fn relay(
+    router: &mut Router,
+    from: ConnectionId,
+    (message, source): (&Message, &str),
+    mut unit: Unit,
+    turn: &mut Turn<'_>,
+) {
+    let settings = &router.cx.settings;
+    let node = source.rsplit('.').next().unwrap_or(source);
+    let prefix = &source[..source.len() - node.len()];
+    let mut connections = 0..settings.cluster.connections.len();
+    let connection = connections.find(|it| name_prefix(settings, *it) == prefix);
+    let name = router.add_member(connection.unwrap_or(0), node, turn);
+
+    let mut properties = PropertiesBuilder::with_capacity(message.properties.encoded().len());
+    for (key, value) in message.properties.iter() {
+        match key.strip_prefix(ROUTE_TO) {
+            Some(queue) if queue == source => properties.push(&format!("{ROUTE_TO}{name}"), value),
+            None if is_forwarding_header(key.as_bytes()) => continue,
+            _ => properties.push(key, value),
+        };
+    }
+    let copy = Message {
+        id: MessageId(router.cx.new_id(turn)),
+        properties: properties.finish(),
+        ..message.clone()
+    };
+    let scheduled = message.properties.get(SCHEDULED_DELIVERY);
+    let scheduled = scheduled.and_then(|at| u64::try_from(at.as_integer()?).ok());
+    let queue = router.cx.state.queues.named(&name).map(|it| it.id());
+    let routed = queue
+        .and_then(|it| route_to_store_and_forward(router, copy, it, scheduled.unwrap_or(0), turn))
+        .expect("a member's queue exists after `add_member`");
+    if let Some(paged) = routed.paged.first() {
+        let Router { cx, pages, .. } = router;
+        pages.wait_for_pages(cx, from, paged.address, turn);
+    }
+    routed.records(&mut unit);
+    router.cx.commit(Some(from), &unit, true, turn);
+    router.enqueue_routed(Some(from), routed, turn);
+}
