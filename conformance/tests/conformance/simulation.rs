@@ -74,6 +74,8 @@ const OF_CLUSTERS: [&str; 23] = [
     "crossed.to_subscription",
     "crossed.two_hops",
 ];
+/// Seeds with a node that scales down every `cargo test` runs.
+const SCALE_DOWN_BUDGET: u64 = 20;
 /// Seeds within which a planted bug has to be found, and one that shows in pages only.
 const PLANTED_BUDGET: u64 = 200;
 const PLANTED_IN_PAGES_BUDGET: u64 = 500;
@@ -344,6 +346,18 @@ fn clusters_under_faults_deliver_each_message_once_and_come_to_rest() {
     assert!(never.is_empty(), "never happened: {never:?}");
     for aimed in ["cluster.fault_at_source", "cluster.fault_at_target"] {
         assert!(counters.get(aimed) >= CLUSTER_BUDGET, "{counters}");
+    }
+}
+
+#[test]
+fn a_scale_down_under_faults_delivers_each_message_once() {
+    let counters = pass(cluster::FIRST_SCALE_DOWN_SEED, SCALE_DOWN_BUDGET).counters;
+    for name in [
+        "cluster.fault_in_scale_down",
+        "cluster.moved_by_scale_down",
+        "cluster.redirected_after_scale_down",
+    ] {
+        assert!(counters.get(name) > 0, "never happened: {name}");
     }
 }
 

@@ -72,6 +72,16 @@ impl Consumer {
         self.downloads.is_empty() && self.acknowledged.is_empty()
     }
 
+    /// Whether its queue exists, or is for it to create.
+    pub fn has_queue(&self, hosts: &Hosts, model: &Model) -> bool {
+        let place = &model.places[self.place];
+        if place.node.is_none_or(|it| it == self.node) {
+            return place.stage != Stage::Deleted;
+        }
+        let broker = (hosts.node(self.node)).filter(|_| place.stage != Stage::Planned);
+        broker.is_some_and(|it| it.engine().state().queues.named(&place.queue).is_some())
+    }
+
     /// Connects or disconnects. Returns the nanoseconds until its next step.
     pub fn step(&mut self, hosts: &mut Hosts, model: &mut Model) -> u64 {
         let is_roaming = self.duty == Duty::Roam;
@@ -79,13 +89,13 @@ impl Consumer {
             Some(_) if is_roaming => {
                 self.disconnect(hosts);
                 let place = &mut model.places[self.place];
-                if place.is_subscription() && place.stage == Stage::Known && hosts.random.chance(8)
-                {
+                let is_on_one_node = place.is_subscription() && place.node != hosts.layout.leaver;
+                if is_on_one_node && place.stage == Stage::Known && hosts.random.chance(8) {
                     place.stage = Stage::Deleting;
                 }
             }
             None if self.duty != Duty::Leave
-                && model.places[self.place].stage != Stage::Deleted
+                && self.has_queue(hosts, model)
                 && (!is_roaming || hosts.random.chance(60)) =>
             {
                 self.connect(hosts, model);

@@ -2,6 +2,7 @@
 //! The faults of a simulated cluster. Each waits briefly for messages to be in flight between two nodes, and hits one of them.
 
 use super::hosts::Hosts;
+use super::layout::Layout;
 use super::view;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -17,6 +18,8 @@ enum Fault {
     Crash(Crash),
     /// An orderly stop and a start.
     Stop,
+    /// The same for the node that scales down.
+    ScaleDown,
     /// The links from one node to the other are reset.
     Reset,
     /// Traffic between the two nodes is held, in one direction or both.
@@ -34,11 +37,13 @@ pub(super) struct Faults {
     planned: Vec<(usize, Fault)>,
     /// When the next one fell due.
     due_since: Option<u64>,
+    /// The faults that wait for a scale-down to move messages, or for a member to redirect them.
+    for_hand_overs: Vec<Fault>,
 }
 
 impl Faults {
     /// The faults of a run with this many messages.
-    pub fn drawn(messages: usize, random: &mut Random) -> Self {
+    pub fn drawn(messages: usize, layout: &Layout, random: &mut Random) -> Self {
         let mut planned = Vec::new();
         for (low, high, fault) in [
             (2, 4, Fault::Crash(Crash::Kill)),
@@ -53,15 +58,26 @@ impl Faults {
                 planned.push((random.index(messages * 9 / 10), fault));
             }
         }
+        let mut for_hand_overs = Vec::new();
+        if layout.leaver.is_some() {
+            for _ in 0..random.between(2, 3) {
+                planned.push((random.index(messages * 9 / 10), Fault::ScaleDown));
+            }
+            let (kill, power_loss) = (Fault::Crash(Crash::Kill), Fault::Crash(Crash::PowerLoss));
+            let kinds = [kill, kill, power_loss, Fault::Reset, Fault::Partition];
+            for_hand_overs.extend((0..random.between(0, 4)).map(|_| random.pick(&kinds)));
+        }
         planned.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         Self {
             planned,
             due_since: None,
+            for_hand_overs,
         }
     }
 
     /// Injects the next fault if it is due after `sent` messages, and has found a target or waited long enough.
     pub fn inject(&mut self, sent: usize, hosts: &mut Hosts) {
+        self.hit_hand_over(hosts);
         let Some(&(_, fault)) = self.planned.last().filter(|(at, _)| *at <= sent) else {
             return;
         };
@@ -81,6 +97,18 @@ impl Faults {
         let (from, to) = (machine_of(hosts, from), machine_of(hosts, to));
         hit(fault, from, to, hosts);
     }
+
+    /// Now and then injects a fault between the first node and a machine that is sending to it on a scale-down connection.
+    fn hit_hand_over(&mut self, hosts: &mut Hosts) {
+        if let Some(from) = hosts.handing_over.take()
+            && hosts.random.chance(3)
+            && let Some(fault) = self.for_hand_overs.pop()
+        {
+            hosts.counters.hit("cluster.fault_in_scale_down");
+            let to = machine_of(hosts, 0);
+            hit(fault, from, to, hosts);
+        }
+    }
 }
 
 /// A machine of a node: mostly the active one.
@@ -94,7 +122,10 @@ fn machine_of(hosts: &mut Hosts, node: usize) -> usize {
 }
 
 fn hit(fault: Fault, from: usize, to: usize, hosts: &mut Hosts) {
-    let victim = hosts.random.pick(&[from, to]);
+    let victim = match hosts.layout.leaver {
+        Some(node) if fault == Fault::ScaleDown => machine_of(hosts, node),
+        _ => hosts.random.pick(&[from, to]),
+    };
     let duration = hosts.random.pick(&[2, 100, 800, 3_000]) * MILLISECOND;
     let until = hosts.now + duration;
     let machine = &mut hosts.machines[victim];
@@ -102,6 +133,11 @@ fn hit(fault: Fault, from: usize, to: usize, hosts: &mut Hosts) {
         Fault::Crash(crash) => {
             machine.downtime = duration;
             machine.actions_left = Some((hosts.random.below(20), crash));
+        }
+        Fault::ScaleDown => {
+            // Mostly long enough for the members to redirect their messages, and to forget the node.
+            machine.downtime = duration.max(hosts.random.pick(&[0, 800, 3_000]) * MILLISECOND);
+            hosts.stop(victim);
         }
         Fault::Stop => {
             machine.downtime = duration;

@@ -70,6 +70,8 @@ pub(super) struct Layout {
     pub has_bridge: bool,
     /// The nodes have grouping handlers, of which the first one's decides.
     pub has_grouping: bool,
+    /// The single broker that scales down to the first node whenever it is stopped. It is started again.
+    pub leaver: Option<usize>,
     pub allows_failback: bool,
     pub has_large_messages: bool,
     pub has_transactions: bool,
@@ -117,6 +119,7 @@ impl Layout {
             redistribution_delay: random.chance(55).then_some(delay),
             has_bridge: random.chance(50),
             has_grouping: false,
+            leaver: None,
             allows_failback: random.chance(50),
             has_large_messages: random.chance(50),
             has_transactions: random.chance(50),
@@ -130,6 +133,14 @@ impl Layout {
         layout
     }
 
+    /// Makes the second node scale down. It must reach the first, so a chain becomes a mesh. A group would move with its messages.
+    pub fn add_leaver(&mut self) {
+        if self.is_chain() {
+            self.shape = Shape::Mesh;
+        }
+        (self.pairs[1], self.has_grouping, self.leaver) = (false, false, Some(1));
+    }
+
     /// Single brokers with default settings, which all list the first one.
     pub fn plain(nodes: usize) -> Self {
         Self {
@@ -139,6 +150,7 @@ impl Layout {
             redistribution_delay: None,
             has_bridge: false,
             has_grouping: false,
+            leaver: None,
             allows_failback: false,
             has_large_messages: false,
             has_transactions: false,
@@ -183,6 +195,11 @@ impl Layout {
         use MessageLoadBalancing::{OffWithRedistribution, OnDemand};
         self.redistribution_delay.is_some()
             && matches!(self.balancing, OnDemand | OffWithRedistribution)
+    }
+
+    /// Whether a message can move on from a queue on which it could have been delivered.
+    pub fn moves_messages(&self) -> bool {
+        self.redistributes() || self.leaver.is_some()
     }
 
     /// Whether a producer can rely on its duplicate ids for the whole run.

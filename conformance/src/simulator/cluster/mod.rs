@@ -32,6 +32,9 @@ pub(super) use run::run;
 /// The first seed that simulates a cluster.
 pub const FIRST_SEED: u64 = 60_000_000;
 
+/// The first seed of a cluster in which a node scales down.
+pub const FIRST_SCALE_DOWN_SEED: u64 = 65_000_000;
+
 /// Whether this seed simulates a cluster.
 pub fn is_in(seed: u64) -> bool {
     (FIRST_SEED..FIRST_SEED + 10_000_000).contains(&seed)

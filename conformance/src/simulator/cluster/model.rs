@@ -95,7 +95,7 @@ impl Model {
             receipts: BTreeMap::new(),
             sequences: BTreeMap::new(),
             groups: BTreeMap::new(),
-            moves_messages: layout.redistributes(),
+            moves_messages: layout.moves_messages(),
         }
     }
 

@@ -55,6 +55,11 @@ pub(super) struct Place {
 }
 
 impl Place {
+    /// Whether a node has the queue, or can get it by a scale-down.
+    pub fn may_be_on(&self, node: usize, layout: &Layout) -> bool {
+        self.node.is_none_or(|it| it == node) || node == 0 && self.node == layout.leaver
+    }
+
     /// Whether a client creates and deletes it.
     pub fn is_subscription(&self) -> bool {
         self.source == TOPIC && self.node.is_some()
@@ -78,7 +83,7 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
         node: None,
         colour: None,
         stage: Stage::Known,
-        is_ordered: is_ordered && !layout.redistributes(),
+        is_ordered: is_ordered && !layout.moves_messages(),
     };
     let mut places = vec![
         everywhere(ORDERS, ORDERS, true),
@@ -109,7 +114,7 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
             node: Some(random.index(layout.nodes())),
             colour: random.chance(30).then(|| random.pick(&COLOURS)),
             stage: Stage::Planned,
-            is_ordered: true,
+            is_ordered: layout.leaver.is_none(),
         });
     }
     places

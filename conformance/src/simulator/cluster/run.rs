@@ -11,7 +11,7 @@ use super::layout::Layout;
 use super::model::Model;
 use super::places::{self, ORDERS, Stage};
 use super::producer::Producer;
-use super::view;
+use super::{FIRST_SCALE_DOWN_SEED, view};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -71,9 +71,12 @@ pub(in crate::simulator) fn run(options: &Options) -> Result<Report, Failure> {
 impl Run {
     fn new(options: &Options) -> Self {
         let mut random = Random::new(options.seed);
-        let layout = Layout::drawn(&mut random);
+        let mut layout = Layout::drawn(&mut random);
+        if options.seed >= FIRST_SCALE_DOWN_SEED {
+            layout.add_leaver();
+        }
         let model = Model::new(&layout, places::drawn(&layout, &mut random));
-        let faults = Faults::drawn(MESSAGES, &mut random);
+        let faults = Faults::drawn(MESSAGES, &layout, &mut random);
         let mut trace = match options.quiet {
             true => Trace::quiet(),
             false => Trace::new(options.print, options.keep),
@@ -82,7 +85,7 @@ impl Run {
         let mut consumers = Vec::new();
         for (index, place) in model.places.iter().enumerate() {
             trace.line(0, format_args!("world"), format_args!("{index}: {place:?}"));
-            let nodes = (0..layout.nodes()).filter(|node| place.node.is_none_or(|it| it == *node));
+            let nodes = (0..layout.nodes()).filter(|node| place.may_be_on(*node, &layout));
             consumers.extend(nodes.map(|node| Consumer::new(index, node)));
         }
         let producers = (0..=layout.nodes()).map(|it| Producer::new(it, it % layout.nodes()));
@@ -202,8 +205,7 @@ impl Run {
     /// What keeps the cluster from being at rest.
     fn unrest(&self) -> Option<Violation> {
         let is_busy = |it: &&Consumer| {
-            let is_wanted =
-                it.duty == Duty::Drain && self.model.places[it.place].stage != Stage::Deleted;
+            let is_wanted = it.duty == Duty::Drain && it.has_queue(&self.hosts, &self.model);
             !it.is_idle() || is_wanted != it.is_open
         };
         let busy = || self.consumers.iter().find(is_busy);

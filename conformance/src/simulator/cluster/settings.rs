@@ -17,7 +17,7 @@ use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::settings::{
     AddressDeployment, BridgeDeployment, ClusterSettings, DivertRouting, EngineSettings,
-    GroupingHandler, JournalSettings, Matches, QueueDeployment,
+    GroupingHandler, JournalSettings, Matches, QueueDeployment, ScaleDown, ScaleDownTrigger,
 };
 
 use super::layout::{Broker, Layout, Limits};
@@ -157,6 +157,11 @@ fn cluster(layout: &Layout, broker: Broker) -> ClusterSettings {
             timeout: Duration::from_millis(700),
             group_timeout: None,
             reaper_period: Duration::from_secs(30),
+        }),
+        scale_down: (layout.leaver == Some(broker.node)).then(|| ScaleDown {
+            trigger: ScaleDownTrigger::Stop,
+            group_name: None,
+            peers: brokers_of(layout, 0),
         }),
         ..ClusterSettings::default()
     }

@@ -54,6 +54,7 @@ struct Wire {
     machines: [usize; 2],
     /// The process at each side, while it has the link open.
     ends: [Option<Incarnation>; 2],
+    is_scale_down: bool,
 }
 
 /// The links that at least one side has open.
@@ -85,7 +86,8 @@ impl Hosts {
         let link = self.next_number();
         let task = match &dial.task {
             Task::Forward(forward) => &*forward.queue,
-            _ => "the cluster",
+            Task::ScaleDown(_) => "a scale-down",
+            Task::Membership => "the cluster",
         };
         let (id, address) = (dial.id, &dial.address);
         let what = format_args!("dials {address} for {task}: {id:?}, link {link}");
@@ -100,6 +102,7 @@ impl Hosts {
             stream,
             machines: [from.machine, to],
             ends: [Some(from), None],
+            is_scale_down: matches!(dial.task, Task::ScaleDown(_)),
         };
         self.links.wires.insert(link, wire);
         let timeout = dial.timeouts.call_timeout.as_nanos() as u64;
@@ -164,6 +167,9 @@ impl Hosts {
         let Some(wire) = self.links.wires.get_mut(&link) else {
             return;
         };
+        if wire.is_scale_down && side == Side::Dialler {
+            self.handing_over = Some(wire.machines[side as usize]);
+        }
         self.links.bytes += bytes.len() as u64;
         let way = side.other().inbound();
         for (at, chunk) in wire.stream.carry(way, bytes, departure, &mut self.random) {

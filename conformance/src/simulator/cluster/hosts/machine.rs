@@ -2,7 +2,7 @@
 //! One machine of a simulated cluster: starts and crashes its process, and executes the process's actions.
 
 use hind_engine::notice::Notice;
-
+use hind_engine::notice::scale_down::ScaleDownEvent;
 use hind_engine::storage::request::Completion;
 use hind_engine::work::BUDGET;
 use hind_ha::Seed;
@@ -257,6 +257,18 @@ impl Hosts {
         match notice {
             Notice::PagingStarted { address, .. } if view::is_forwarding(address) => {
                 self.counters.hit("cluster.forwarding_queue_paged");
+            }
+            // The host closes the acceptors.
+            Notice::ScaleDown(ScaleDownEvent::Began) => self.machines[at].open_since = None,
+            Notice::ScaleDown(ScaleDownEvent::Done { moved, .. }) => {
+                self.counters.add("cluster.moved_by_scale_down", *moved);
+            }
+            Notice::ScaleDown(ScaleDownEvent::Failed { .. }) => {
+                self.counters.hit("cluster.scale_down_failed");
+            }
+            Notice::ScaleDown(ScaleDownEvent::Redirected { moved, .. }) => {
+                self.counters
+                    .add("cluster.redirected_after_scale_down", *moved);
             }
             Notice::AddressBlocked { .. } => self.counters.hit("cluster.address_blocked"),
             _ => {}

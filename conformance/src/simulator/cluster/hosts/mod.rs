@@ -73,6 +73,8 @@ pub(super) struct Hosts {
     pub machines: Vec<Machine>,
     /// Events for clients; `None` ends a connection.
     pub inbox: VecDeque<(ConnectionId, Option<Event>)>,
+    /// The machine that has last written to a scale-down connection.
+    pub handing_over: Option<usize>,
     pub random: Random,
     pub counters: Counters,
     pub trace: Trace,
@@ -98,6 +100,7 @@ impl Hosts {
             now: 0,
             machines,
             inbox: VecDeque::new(),
+            handing_over: None,
             random,
             counters: Counters::default(),
             trace,
