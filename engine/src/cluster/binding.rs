@@ -55,6 +55,8 @@ impl RemoteBinding {
 #[derive(Debug, Default)]
 pub(crate) struct RemoteConsumers {
     unfiltered: usize,
+    /// Those whose selector is beyond [`SELECTORS_MAX`], or cannot be parsed.
+    unknown: usize,
     filtered: BTreeMap<Arc<str>, (Selector, usize)>,
 }
 
@@ -71,14 +73,15 @@ impl RemoteConsumers {
             self.filtered.insert(selector.into(), (parsed, 1));
             return selector;
         }
-        self.unfiltered += 1;
+        *self.count_without_selector(selector) += 1;
         ""
     }
 
     /// Removes a consumer, and returns the selector under which it was counted; `None` if there was none.
     pub fn remove<'s>(&mut self, selector: &'s str) -> Option<&'s str> {
         let Some((_, count)) = self.filtered.get_mut(selector) else {
-            self.unfiltered = self.unfiltered.checked_sub(1)?;
+            let count = self.count_without_selector(selector);
+            *count = count.checked_sub(1)?;
             return Some("");
         };
         *count -= 1;
@@ -88,26 +91,35 @@ impl RemoteConsumers {
         Some(selector)
     }
 
+    fn count_without_selector(&mut self, selector: &str) -> &mut usize {
+        match selector.is_empty() {
+            true => &mut self.unfiltered,
+            false => &mut self.unknown,
+        }
+    }
+
     /// Whether the queue has no consumer.
     pub fn is_empty(&self) -> bool {
-        self.unfiltered == 0 && self.filtered.is_empty()
+        self.unfiltered + self.unknown == 0 && self.filtered.is_empty()
     }
 
     /// Whether a consumer accepts the message.
     pub fn take(&self, message: &Message) -> bool {
-        self.unfiltered > 0 || self.filtered.values().any(|(it, _)| it.matches(message))
+        self.unfiltered + self.unknown > 0
+            || self.filtered.values().any(|(it, _)| it.matches(message))
     }
 
-    /// The different selectors; `None` if a consumer has none.
-    pub fn parsed_selectors(&self) -> Option<Vec<Selector>> {
+    /// The different selectors; `None` if a consumer has none. With `trusts_unknown`, an unknown one counts as none.
+    pub fn parsed_selectors(&self, trusts_unknown: bool) -> Option<Vec<Selector>> {
         let selectors = self.filtered.values().map(|(it, _)| it.clone());
-        (self.unfiltered == 0).then(|| selectors.collect())
+        let takes_all = self.unfiltered > 0 || trusts_unknown && self.unknown > 0;
+        (!takes_all).then(|| selectors.collect())
     }
 
     /// The selector of each consumer; empty for none.
     pub fn selectors(&self) -> impl Iterator<Item = Arc<str>> {
         let filtered = self.filtered.iter();
         let filtered = filtered.flat_map(|(text, (_, count))| repeat_n(text.clone(), *count));
-        repeat_n(Arc::default(), self.unfiltered).chain(filtered)
+        repeat_n(Arc::default(), self.unfiltered + self.unknown).chain(filtered)
     }
 }

@@ -18,6 +18,8 @@ pub(crate) struct SharedMqtt {
     pub attached: Vec<ConnectionId>,
     /// The latest time of connection that a member has reported, ms since 1970.
     pub latest_claim: u64,
+    /// While a will is being published: when its client connected, ms since 1970.
+    pub will_made_at: Option<u64>,
 }
 
 /// One link to a Hind member. Each link begins with everything that this node knows.

@@ -18,7 +18,7 @@ pub(crate) struct Redistribution {
     /// The queues after this one are still to be checked against changed settings.
     pub scan: Option<QueueId>,
     /// Queues that wait for capacity on a member's store-and-forward queue.
-    pub stalled: BTreeMap<MemberId, BTreeSet<QueueId>>,
+    pub stalled: BTreeMap<MemberId, Stall>,
     /// This node scales down. A message that it has sent to its target must not move to another node as well.
     pub is_suspended: bool,
     /// When `redistribution-delay` ends for each queue that waits for it.
@@ -26,10 +26,40 @@ pub(crate) struct Redistribution {
     by_time: BTreeSet<(Instant, QueueId)>,
 }
 
+/// The queues that wait for one member.
+#[derive(Debug)]
+pub(crate) struct Stall {
+    pub queues: BTreeSet<QueueId>,
+    /// When they begin to pass over its messages, for the sake of other members; `None`: they do.
+    pub until: Option<Instant>,
+}
+
 impl Redistribution {
-    /// When the first delay ends.
+    /// When the first delay or wait ends.
     pub fn deadline(&self) -> Option<Instant> {
-        self.by_time.first().map(|(at, _)| *at)
+        let stalls = self.stalled.values().filter_map(|it| it.until);
+        stalls.chain(self.by_time.first().map(|(at, _)| *at)).min()
+    }
+
+    /// Marks the queues as changed whose wait for a member has lasted too long.
+    pub fn end_waits(&mut self, now: Instant) {
+        for stall in self.stalled.values_mut() {
+            if stall.until.take_if(|at| *at <= now).is_some() {
+                self.changed.extend(&stall.queues);
+            }
+        }
+    }
+
+    /// Whether a queue is to pass over the messages for a member. It is then reviewed when that has capacity again.
+    pub fn passes_over(&mut self, queue: QueueId, member: MemberId) -> bool {
+        let stall = self.stalled.get_mut(&member);
+        let stall = stall.filter(|it| it.until.is_none());
+        stall.map(|it| it.queues.insert(queue)).is_some()
+    }
+
+    /// Whether a queue's delay is running.
+    pub fn is_delayed(&self, queue: QueueId) -> bool {
+        self.due.contains_key(&queue)
     }
 
     /// Starts a queue's delay unless it is running, and returns its end.

@@ -45,9 +45,11 @@ fn execute_will(router: &mut Router, signed: &Arc<SignedWill>, unit: Unit, turn:
     };
     let left = unit.clone();
     let session = Session::new(signed.identity.clone(), None);
+    router.cluster.mqtt.will_made_at = Some(will.message.timestamp);
     let sent = router.on_behalf(session, |router, from, session| {
         router.send_with(from, session, send, unit, turn)
     });
+    router.cluster.mqtt.will_made_at = None;
     if sent.is_err() {
         router.cx.commit(None, &left, true, turn);
     }

@@ -76,10 +76,12 @@ pub(super) struct Redistributor {
     demands: Vec<Demand>,
     /// The round-robin position among `demands`.
     next: usize,
+    /// No other node wants anything now. `demands` are the last ones, so that the scan continues if they return.
+    is_idle: bool,
 }
 
 impl Queue {
-    /// Whether redistribution has started, even if the queue is paused.
+    /// Whether redistribution has started, even if the queue is paused or no other node has a consumer now.
     pub(crate) fn has_redistributor(&self) -> bool {
         self.redistributor.is_some()
     }
@@ -90,7 +92,8 @@ impl Queue {
             dispatch_delay: self.pauses.dispatch_delay && self.consumers.is_empty(),
             ..Pauses::default()
         };
-        self.has_redistributor() && !self.record.paused && self.pauses == ignored
+        let is_wanted = self.redistributor.as_ref().is_some_and(|it| !it.is_idle);
+        is_wanted && !self.record.paused && self.pauses == ignored
     }
 
     /// Whether the queue can hold messages for redistribution: it has no consumer without a selector, and is not
@@ -106,10 +109,14 @@ impl Queue {
         if !self.cursor.ahead.is_empty() {
             self.cursor.ahead.leave(REDISTRIBUTOR);
         }
+        let is_idle = demands.is_empty();
         if let Some(running) = &mut self.redistributor
             && (demands.iter()).all(|new| running.demands.iter().any(|old| old.covers(new)))
         {
-            running.demands = demands;
+            running.is_idle = is_idle;
+            if !is_idle {
+                running.demands = demands;
+            }
             return;
         }
         // As a no-local consumer it counts as one with a filter.
@@ -118,6 +125,7 @@ impl Queue {
             scanner,
             demands,
             next: 0,
+            is_idle,
         }));
         self.scanning.insert(REDISTRIBUTOR);
     }

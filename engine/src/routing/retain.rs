@@ -8,7 +8,7 @@ use hind_model::event::Refusal;
 use hind_model::message::Message;
 
 use super::Router;
-use super::cluster::retained::{remember_expiry, supersede};
+use super::cluster::retained::{date_will, remember_expiry, supersede};
 use crate::storage::record::{MessageRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -41,6 +41,11 @@ impl Router {
             return;
         }
         if !self.cluster.members.is_empty() {
+            if let Some(made_at) = self.cluster.mqtt.will_made_at
+                && !date_will(&self.cx.state, &mut message, made_at)
+            {
+                return;
+            }
             supersede(&self.cx.state, &mut message, unit);
         }
         if message.body.is_empty() {

@@ -6,6 +6,7 @@
 //! on both nodes, so exactly one of two simultaneous connections stays, also when a link was down while they were made.
 
 use bytes::{Buf, BufMut, Bytes};
+use hind_model::client_session::SessionExpiry;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
@@ -130,12 +131,30 @@ pub(super) fn apply_claims(
         router.cx.spend(1);
         let (cx, latest) = (&mut router.cx, &mut router.cluster.mqtt.latest_claim);
         *latest = time.max(*latest);
-        if let Some(holder) = holder_of(cx, client_id)
-            && let Some(client) = cx.clients.get(holder)
-            && (client.attached_at, &*cx.node_id) < (time, node_id)
-        {
-            cx.send_event(holder, Event::TakenOver, turn);
+        let client = holder_of(cx, client_id).and_then(|it| cx.clients.get(it));
+        if client.is_none_or(|it| (it.attached_at, &*cx.node_id) < (time, node_id)) {
+            give_way(cx, client_id, turn);
         }
+    }
+}
+
+/// The client is connected to another node: closes its connection here, and cancels a will that has a delay [MQTT-3.1.3-9].
+fn give_way(cx: &mut Context, client_id: &str, turn: &mut Turn<'_>) {
+    let sessions = &mut cx.state.client_sessions;
+    let id = sessions.of_client(client_id).map(|it| it.id);
+    let Some(session) = id.and_then(|id| sessions.get_mut(id)) else {
+        return;
+    };
+    let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
+    // The end of the session publishes the will whatever its delay.
+    let outlasts = session.expiry != SessionExpiry::AT_ONCE;
+    let cancelled = session.will.take_if(|it| outlasts && it.will.delay_s > 0);
+    if let Some(holder) = holder {
+        cx.send_event(holder, Event::TakenOver, turn);
+    } else if cancelled.is_some() {
+        let left = session.logged.then(|| session.left_record());
+        sessions.set_times(id, None, ends_at);
+        cx.commit(None, left.as_slice(), false, turn);
     }
 }
 
@@ -164,9 +183,8 @@ pub(super) fn handle_session(
         && is_direct
         && protocol.starts_with("MQTT")
         && let Some(client_id) = properties.text(CLIENT_ID)
-        && let Some(holder) = holder_of(&router.cx, client_id)
     {
-        router.cx.send_event(holder, Event::TakenOver, turn);
+        give_way(&mut router.cx, client_id, turn);
     }
 }
 

@@ -31,7 +31,11 @@ pub(super) fn note_link(router: &mut Router, id: MemberId) {
             }
         }
     }
-    if member.is_some_and(|it| it.is_connected && it.is_hind) {
+    // With `max-hops` 0 the nodes are independent brokers that only vote for each other.
+    let connection = member.and_then(|it| cx.settings.cluster.connections.get(it.connection));
+    if member.is_some_and(|it| it.is_connected && it.is_hind)
+        && connection.is_some_and(|it| it.max_hops > 0)
+    {
         let peer = Peer {
             clients_after: Some(ConnectionId(0)),
             retained_after: 0,

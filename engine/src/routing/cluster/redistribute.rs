@@ -4,6 +4,9 @@
 //! A change of consumers marks a queue, [`review_queues`] starts its redistributor after `redistribution-delay`, and dispatch
 //! then calls [`redistribute`].
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::time::Instant;
@@ -12,6 +15,7 @@ use smallvec::SmallVec;
 use super::balance::redistribution_targets;
 use super::forward::route_to_binding;
 use crate::cluster::member::MemberId;
+use crate::cluster::redistribution::Stall;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
 use crate::queue::redistributor::Demand;
@@ -24,6 +28,9 @@ use crate::turn::{Turn, Unit};
 /// of them. The rest stays available to a local consumer that returns.
 const WINDOW_MESSAGES: u64 = 2_048;
 const WINDOW_BYTES: u64 = 8 << 20;
+/// How long the messages for other members wait behind one for a member at its window. Passing over it costs another scan of
+/// the queue, so a member that keeps up must not cause that.
+const STALL_MAX: Duration = Duration::from_secs(5);
 /// The [work](crate::work) of copying a message with its new properties, beside storing the copy.
 const COPY: u64 = 8;
 
@@ -78,10 +85,15 @@ pub(crate) fn review_queues(router: &mut Router, turn: &mut Turn<'_>) {
     let now = turn.now.monotonic;
     while let Some(member) = next_unstalled(router) {
         let redistribution = &mut router.cluster.redistribution;
-        let stalled = redistribution.stalled.remove(&member).unwrap_or_default();
-        router.cx.state.work.spend_each(stalled.len() / 8);
-        router.cx.dirty.extend(stalled);
+        if let Some(Stall { queues, until }) = redistribution.stalled.remove(&member) {
+            router.cx.state.work.spend_each(queues.len() / 8);
+            match until {
+                Some(_) => router.cx.dirty.extend(queues),
+                None => redistribution.changed.extend(queues),
+            }
+        }
     }
+    router.cluster.redistribution.end_waits(now);
     while !router.cx.is_exhausted()
         && let Some(queue) = next_to_review(router, now)
     {
@@ -106,19 +118,22 @@ fn review(router: &mut Router, id: QueueId, now: Instant) {
     let queue = state.queues.get(id).filter(|it| it.may_have_unwanted());
     let address = queue.and_then(|it| state.addresses.get(it.address_id()));
     let delay = address.and_then(|it| it.settings.redistribution_delay);
-    let demands = queue
-        .filter(|_| delay.is_some())
-        .map(|it| demands_for(router, it));
-    let demands = demands.unwrap_or_default();
+    let demands = match delay {
+        Some(_) => demands_for(router, id),
+        None => Vec::new(),
+    };
     let cost: usize = demands.iter().map(Demand::cost).sum();
     router.cx.state.work.spend_each(2 + cost);
     let redistribution = &mut router.cluster.redistribution;
     let Some(queue) = router.cx.state.queues.get_mut(id) else {
         return redistribution.cancel_delay(id);
     };
-    match delay.filter(|_| !demands.is_empty()) {
+    match delay {
         Some(delay) => {
-            if !queue.has_redistributor() && redistribution.begin_delay(id, now.after(delay)) > now
+            // The delay outlasts the consumer that began it. Otherwise one that only polls briefly would never get a message.
+            let is_wanted = !demands.is_empty() || redistribution.is_delayed(id);
+            if !queue.has_redistributor()
+                && (!is_wanted || redistribution.begin_delay(id, now.after(delay)) > now)
             {
                 return;
             }
@@ -131,14 +146,26 @@ fn review(router: &mut Router, id: QueueId, now: Instant) {
     forget_left_behind(&mut router.cx, id);
 }
 
-fn demands_for(router: &Router, queue: &Queue) -> Vec<Demand> {
-    let demands = redistribution_targets(router, queue).map(|binding| Demand {
-        binding: binding.id,
-        queue: binding.announced.queue_name().into(),
-        filter: binding.filter.clone(),
-        selectors: binding.consumers.parsed_selectors(),
-    });
-    demands.collect()
+fn demands_for(router: &mut Router, id: QueueId) -> Vec<Demand> {
+    let Some(queue) = router.cx.state.queues.get(id) else {
+        return Vec::new();
+    };
+    // Other nodes may not know this queue's selectors either, and would send back what none of them takes.
+    let trusts_unknown = queue.consumers.is_empty();
+    let demands = Vec::from_iter(redistribution_targets(router, queue).map(|binding| {
+        let demand = Demand {
+            binding: binding.id,
+            queue: binding.announced.queue_name().into(),
+            filter: binding.filter.clone(),
+            selectors: binding.consumers.parsed_selectors(trusts_unknown),
+        };
+        (binding.member, demand)
+    }));
+    let redistribution = &mut router.cluster.redistribution;
+    let served = demands
+        .into_iter()
+        .filter(|(member, _)| !redistribution.passes_over(id, *member));
+    served.map(|(_, demand)| demand).collect()
 }
 
 /// Moves one portion of the messages of a queue whose redistribution has started.
@@ -177,7 +204,7 @@ fn move_message(router: &mut Router, id: QueueId, message: MessageId, turn: &mut
         return true;
     }
     let wanted_by = queue.bindings_that_want(&original);
-    let copy = next_target(router, id, &wanted_by)
+    let copy = next_target(router, id, &wanted_by, turn.now.monotonic)
         .and_then(|binding| route_to_binding(router, &original, binding, turn));
     let Some(copy) = copy else {
         return false;
@@ -194,7 +221,12 @@ fn move_message(router: &mut Router, id: QueueId, message: MessageId, turn: &mut
 }
 
 /// The first of the bindings that can take a message now. If there is none, arranges for the queue to continue later.
-fn next_target(router: &mut Router, id: QueueId, wanted_by: &[QueueId]) -> Option<QueueId> {
+fn next_target(
+    router: &mut Router,
+    id: QueueId,
+    wanted_by: &[QueueId],
+    now: Instant,
+) -> Option<QueueId> {
     let cluster = &router.cluster;
     let bindings = wanted_by.iter().filter_map(|it| cluster.bindings.get(*it));
     let mut full = SmallVec::<[MemberId; 8]>::new();
@@ -209,7 +241,14 @@ fn next_target(router: &mut Router, id: QueueId, wanted_by: &[QueueId]) -> Optio
         redistribution.changed.insert(id);
     }
     for member in full {
-        redistribution.stalled.entry(member).or_default().insert(id);
+        let stall = redistribution.stalled.entry(member).or_insert(Stall {
+            queues: BTreeSet::new(),
+            until: Some(now.after(STALL_MAX)),
+        });
+        stall.queues.insert(id);
+        if stall.until.is_none() {
+            redistribution.changed.insert(id);
+        }
     }
     None
 }

@@ -79,6 +79,21 @@ pub(in crate::routing) fn supersede(state: &State, message: &mut Arc<Message>, u
     }
 }
 
+/// Dates a retained will by its connection, so that it loses against whatever has been retained elsewhere since then. Returns
+/// false if that has already arrived: the same client has published to the address on another node.
+///
+/// A single broker publishes the will before the client's next connection can retain "online". A cluster can be much later.
+pub(in crate::routing) fn date_will(state: &State, will: &mut Arc<Message>, made_at: u64) -> bool {
+    let current = state.retained.of(split_fqqn(&will.address).0);
+    let newer = current.filter(|it| it.timestamp > made_at);
+    let publishers = newer.and_then(|it| it.published.as_ref().zip(will.published.as_ref()));
+    if publishers.is_some_and(|(theirs, own)| theirs.stored && theirs.client_id == own.client_id) {
+        return false;
+    }
+    Arc::make_mut(will).timestamp = made_at;
+    true
+}
+
 /// Adds the deletion of a retained message that has expired to `unit`. A node that was down may still have its predecessor.
 pub(in crate::routing) fn remember_expiry(
     cx: &mut Context,

@@ -2,6 +2,7 @@
 //! When and where bridges connect. The test plays the host and the machine of each connection.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_engine::management::facts::ConnectionFacts;
 use hind_engine::notice::Notice;
@@ -11,12 +12,13 @@ use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Command, Outcome, SessionCommand};
-use hind_model::ha::cluster::{ClusterConnection, ClusterUser, Peers};
+use hind_model::ha::cluster::{ClusterConnection, ClusterUser, DnsGroup, Peers};
 use hind_model::ha::connector::Connector;
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
-use hind_model::outgoing::{Dial, Forward, OutgoingId, Report, Request, Task};
+use hind_model::outgoing::{Caveat, Dial, Forward, OutgoingId, Report, Request, Task};
 use hind_model::security::user::Identity;
+use hind_model::settings::DivertRouting;
 use hind_model::topology::Member;
 
 use crate::scenarios::broker::{Broker, SESSION, message};
@@ -416,4 +418,100 @@ fn the_cluster_password_goes_to_no_connector_that_management_has_added() {
         Request::HangUp(_) => panic!("nothing is connected"),
     });
     assert_eq!(Vec::from_iter(passwords), [Some("secret".to_owned()), None]);
+}
+
+#[test]
+fn a_bridge_with_a_discovery_group_dials_the_brokers_that_it_finds() {
+    let mut settings = Settings::default();
+    settings.engine.cluster.discovery_groups = vec![Peers::Resolved(DnsGroup {
+        name: "g".to_owned(),
+        hosts: vec![("brokers".to_owned(), 1)],
+        refresh_period: Duration::from_secs(10),
+    })];
+    let mut broker = Broker::managed(settings);
+    broker.send(1, message("q", "one"), Some(Anycast));
+    assert_eq!(
+        create(&mut broker, "b", r#","discovery-group-name":"g""#),
+        "null"
+    );
+    assert_eq!(
+        broker.attribute("bridge.b", "discoveryGroupName"),
+        r#"["g"]"#
+    );
+    assert_eq!(broker.bridge_requests(0), []);
+    broker.input(Input::Discovered("g".into(), "x:1".into(), true));
+    assert_eq!(broker.refuse_bridge(0, 1), ["x:1"]);
+    broker.input(Input::Discovered("g".into(), "x:1".into(), false));
+    broker.input(Input::Discovered("g".into(), "y:1".into(), true));
+    assert_eq!(broker.refuse_bridge(0, 1), ["y:1"]);
+}
+
+#[test]
+fn a_lost_bridge_gives_up_after_its_reconnect_attempts_and_logs_a_caveat_once() {
+    let mut broker = bridged(r#","reconnect-attempts":2"#);
+    for (connection, pause) in [(7, 0), (8, 2_000)] {
+        let dial = broker.bridge_dial(pause);
+        broker.establish_bridge(connection, &dial, "n");
+        broker.report_to_bridge(connection, &dial, Report::Caveat(Caveat::FirstRelease));
+        broker.cut_bridge(connection, &dial);
+    }
+    for _ in 0..2 {
+        assert_eq!(broker.refuse_bridge(2_000, 1), ["a:1"]);
+    }
+    assert_eq!(broker.bridge_requests(60_000), []);
+    let events = broker.bridge_events();
+    let caveats = events
+        .iter()
+        .filter(|it| matches!(it, BridgeEvent::Caveat(_)));
+    assert_eq!(caveats.count(), 1);
+    assert_eq!(events.last(), Some(&BridgeEvent::GivenUp { attempts: 2 }));
+    assert_eq!(broker.attribute("bridge.b", "started"), "[false]");
+}
+
+#[test]
+fn the_settings_of_a_bridge_reach_its_connection_and_its_attributes() {
+    let mut broker = bridged(
+        r#","forwarding-address":"out","filter-string":"n=1","routing-type":"STRIP","client-id":"c","ha":true,
+        "use-duplicate-detection":false,"confirmation-window-size":1,"producer-window-size":2,"min-large-message-size":3,
+        "client-failure-check-period":4,"connection-ttl":5,"retry-interval":6,"max-retry-interval":7,"reconnect-attempts":8"#,
+    );
+    let dial = broker.bridge_dial(0);
+    let (forward, timeouts) = (task(&dial), dial.timeouts);
+    let sizes = (
+        forward.confirmation_window,
+        forward.producer_window,
+        forward.min_large_message_size,
+    );
+    assert_eq!(sizes, (1, Some(2), 3));
+    let times = (timeouts.check_period, timeouts.connection_ttl);
+    assert_eq!(
+        times,
+        (Duration::from_millis(4), Some(Duration::from_millis(5)))
+    );
+    assert_eq!(
+        (forward.routing, forward.client_id.as_deref()),
+        (DivertRouting::Strip, Some("c"))
+    );
+    assert!(!forward.duplicate_detection && forward.filter == "n=1");
+    for (attribute, value) in [
+        ("name", r#""b""#),
+        ("queueName", r#""q""#),
+        ("forwardingAddress", r#""out""#),
+        ("filterString", r#""n=1""#),
+        ("transformerClassName", "null"),
+        ("transformerPropertiesAsJSON", r#""{}""#),
+        ("staticConnectors", r#"["a","z"]"#),
+        ("retryInterval", "6"),
+        ("maxRetryInterval", "7"),
+        ("reconnectAttempts", "8"),
+        ("useDuplicateDetection", "false"),
+        ("HA", "true"),
+        ("connected", "false"),
+    ] {
+        assert_eq!(
+            broker.attribute("bridge.b", attribute),
+            format!("[{value}]"),
+            "{attribute}"
+        );
+    }
 }

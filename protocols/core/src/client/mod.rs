@@ -4,6 +4,7 @@
 mod credit;
 mod incoming;
 mod liveness;
+mod probe;
 mod session;
 
 use std::time::Duration;
@@ -23,6 +24,7 @@ use crate::greeting;
 pub use credit::{ConsumerWindow, ProducerCredit};
 pub use incoming::{Departure, Failure, Incoming};
 use liveness::Liveness;
+use probe::Probe;
 use session::Session;
 pub use session::{Sequence, SessionChannel, SessionOptions};
 
@@ -59,6 +61,7 @@ pub struct Client {
     liveness: Liveness,
     /// The node id in the greeting of a Hind broker.
     hind_node_id: Option<String>,
+    probe: Probe,
     /// The initial topology is incomplete.
     awaits_topology: bool,
     awaits_cluster_login: bool,
@@ -84,6 +87,7 @@ impl Client {
             frame_bytes_max,
             liveness: Liveness::new(timeouts, now),
             hind_node_id: None,
+            probe: Probe::Idle,
             awaits_topology: true,
             awaits_cluster_login: false,
             sessions: Vec::new(),
@@ -192,6 +196,7 @@ impl Client {
     fn dispatch(&mut self, packet: Packet, frame: &Frame, now: Instant) -> Option<Incoming> {
         match frame.channel {
             channel::CONTROL => self.handle_control_channel(packet, now),
+            channel::SESSION if self.probe.takes(&packet) => None,
             channel::SESSION => self.handle_creation(packet, now),
             channel::CLUSTER => self.handle_cluster_channel(packet, now),
             _ => self.handle_session_channel(packet, frame, now),

@@ -3,13 +3,16 @@
 
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::Multicast;
+use hind_model::client_session::Will;
+use hind_model::command::Attach;
 use hind_model::event::Event;
 use hind_model::message::{Message, PropertiesBuilder, Qos, Value};
 
 use super::artemis::{NODE, RESET, mark};
 use super::nodes::*;
 use crate::scenarios::broker::*;
-use crate::scenarios::client::{attach, published};
+use crate::scenarios::client::{attach, published, published_by};
 
 const DEVICE: u64 = 2;
 
@@ -244,4 +247,94 @@ fn retained_messages_keep_to_the_address_filter_and_only_a_member_may_set_them()
         None,
     );
     assert_eq!(retained(&broker), "");
+}
+
+#[test]
+fn with_max_hops_0_the_nodes_share_neither_client_ids_nor_retained_messages() {
+    let mut nodes = Nodes::with(2, |_, settings| connection_of(settings).max_hops = 0);
+    for node in 0..2 {
+        nodes[node].attach(DEVICE, attach("device"));
+    }
+    retain(&mut nodes, 0, "t", "a");
+    assert!(taken_over(&mut nodes, 2).is_empty());
+    assert_eq!(retained(&nodes[1]), "");
+}
+
+/// Connects the device with the retained will `offline`, and has it retain `online`.
+fn come_online(broker: &mut Broker, delay_s: u32) {
+    let timestamp = broker.now.wall;
+    let status = |body| Message {
+        timestamp,
+        ..published_by("device", "status", body, Qos::AtLeastOnce)
+    };
+    let will = Will {
+        message: status("offline"),
+        routing: Some(Multicast),
+        retain: true,
+        delay_s,
+    };
+    let will = Some(Box::new(will));
+    broker.attach(
+        DEVICE,
+        Attach {
+            will,
+            ..attach("device")
+        },
+    );
+    broker.retain(DEVICE, status("online"));
+}
+
+#[test]
+fn a_late_will_does_not_replace_what_its_client_has_retained_on_another_node() {
+    let mut nodes = Nodes::start(3);
+    come_online(&mut nodes[0], 0);
+    nodes.pass(10);
+    come_online(&mut nodes[1], 0);
+    assert_eq!(taken_over(&mut nodes, 3), [0]);
+    nodes.pass(10);
+    nodes[0].lose(DEVICE);
+    nodes.exchange();
+    assert_all_retain(&nodes, 3, "status=online");
+
+    nodes.isolate(1);
+    nodes.pass(10);
+    come_online(&mut nodes[2], 0);
+    nodes.pass(10);
+    nodes.restart(1);
+    nodes.pass(10);
+    assert_eq!(retained(&nodes[1]), "status=offline");
+    nodes.rejoin(1);
+    assert_all_retain(&nodes, 3, "status=online");
+
+    nodes[2].lose(DEVICE);
+    nodes.exchange();
+    assert_all_retain(&nodes, 3, "status=offline");
+}
+
+#[test]
+fn a_connection_to_another_node_cancels_a_will_within_its_delay() {
+    for (is_lost_first, returns) in [(true, true), (false, true), (true, false)] {
+        let mut nodes = Nodes::start(2);
+        come_online(&mut nodes[0], 30);
+        nodes.pass(10);
+        if is_lost_first {
+            nodes[0].lose(DEVICE);
+        }
+        if returns {
+            nodes[1].attach(DEVICE, attach("device"));
+            nodes.exchange();
+        }
+        if !is_lost_first {
+            nodes[0].lose(DEVICE);
+        }
+        nodes.pass(30_000);
+        nodes.restart(0);
+        nodes.rejoin(0);
+        let expected = if returns {
+            "status=online"
+        } else {
+            "status=offline"
+        };
+        assert_all_retain(&nodes, 2, expected);
+    }
 }

@@ -278,6 +278,8 @@ pub(crate) struct Nodes {
     links: Vec<Link>,
     /// The nodes that no link reaches or leaves.
     isolated: BTreeSet<usize>,
+    /// The node whose incoming links stay open, and carry nothing.
+    stalled: Option<usize>,
     connections: u64,
 }
 
@@ -312,6 +314,7 @@ impl Nodes {
             brokers: (0..count).map(start).collect(),
             links: Vec::new(),
             isolated: BTreeSet::new(),
+            stalled: None,
             connections: GREETER,
         };
         for node in 0..count {
@@ -367,6 +370,11 @@ impl Nodes {
         }
     }
 
+    /// Makes a node take nothing from its links, as a full one does.
+    pub(crate) fn stall(&mut self, node: Option<usize>) {
+        self.stalled = node;
+    }
+
     /// Kills a node and starts it again. It stays isolated, and has heard of no other node.
     pub(crate) fn restart(&mut self, node: usize) {
         self.isolate(node);
@@ -401,7 +409,7 @@ impl Nodes {
         for _ in 0..10_000 {
             self.open_links();
             let mut carried = 0;
-            for link in &self.links {
+            for link in self.links.iter().filter(|it| Some(it.to) != self.stalled) {
                 let ends = self.brokers.get_disjoint_mut([link.from, link.to]);
                 let [from, to] = ends.expect("two nodes");
                 carried += carry(&link.outgoing, from, to);

@@ -8,7 +8,9 @@ use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::ha::cluster::MessageLoadBalancing::{self, *};
 use hind_model::message::Qos;
-use hind_model::message::properties::{DUPLICATE_ID, GROUP_ID, SCHEDULED_DELIVERY, Value};
+use hind_model::message::properties::{
+    DUPLICATE_ID, GROUP_ID, LAST_VALUE, SCHEDULED_DELIVERY, Value,
+};
 
 use super::nodes::*;
 use crate::scenarios::broker::*;
@@ -201,6 +203,23 @@ fn a_backlog_moves_in_bounded_turns_and_waits_for_the_link() {
 }
 
 #[test]
+fn a_large_message_that_is_not_durable_keeps_its_body_too() {
+    let mut nodes = nodes(2, 1_000);
+    let mut sent = message("q", "");
+    sent.durable = false;
+    send_large(&mut nodes[0], sent, Some(Anycast));
+    consume(&mut nodes, 1, 1, "");
+    nodes[0].pass(1_000);
+    nodes.isolate(1);
+    assert_eq!(nodes[0].count("q"), 0);
+    let queue = nodes.queue_for(1);
+    nodes[0].follow_queue(50, &queue);
+    let delivery = delivered(&mut nodes[0], 50);
+    let bytes = download(&mut nodes[0], 50, 1, &delivery);
+    assert!(bytes == body(bytes.len()) && !bytes.is_empty());
+}
+
+#[test]
 fn a_large_message_keeps_its_body_on_the_store_and_forward_queue() {
     let mut nodes = nodes(2, 1_000);
     send_large(&mut nodes[0], message("q", ""), Some(Anycast));
@@ -233,4 +252,82 @@ fn a_persistent_mqtt_session_that_subscribes_on_another_node_gets_what_waited() 
         nodes.held_on("c.news.#"),
         ["", "unacknowledged waiting new"]
     );
+}
+
+#[test]
+fn a_consumer_that_polls_for_less_than_the_delay_gets_the_messages_next_time() {
+    let mut nodes = nodes(2, 1_000);
+    nodes.send(0, "q", Anycast, "a b");
+    consume(&mut nodes, 1, 1, "");
+    nodes.pass(100);
+    nodes[1].close_own_consumer(1);
+    nodes.exchange();
+    nodes.pass(60_000);
+    assert_eq!(nodes.held_on("q"), ["a b", ""]);
+    consume(&mut nodes, 1, 2, "");
+    assert_eq!(nodes.held_on("q"), ["", "a b"]);
+}
+
+#[test]
+fn a_remote_consumer_that_comes_and_goes_causes_no_new_search_and_misses_nothing() {
+    let mut nodes = nodes_with(2, 0, OnDemand, &small());
+    send_numbered(&mut nodes, 0..200);
+    let mut reads = Vec::new();
+    for consumer in 1..4 {
+        consume(&mut nodes, 1, consumer, "n >= 200");
+        nodes[1].close_own_consumer(consumer);
+        nodes.exchange();
+        reads.push(nodes[0].reads.len());
+    }
+    assert_eq!(reads, [reads[0]; 3]);
+    send_numbered(&mut nodes, 200..202);
+    consume(&mut nodes, 1, 4, "n >= 200");
+    assert_eq!(nodes[1].drain(CLIENT, 4), bodies(200..202));
+}
+
+#[test]
+fn a_node_that_takes_nothing_holds_up_the_others_only_briefly() {
+    let mut nodes = nodes(3, 1_000);
+    (0..3).for_each(|node| nodes[node].is_checked = false);
+    send_numbered(&mut nodes, 0..2_101);
+    consume(&mut nodes, 1, 1, "n < 2100");
+    consume(&mut nodes, 2, 1, "n = 2100");
+    nodes.stall(Some(1));
+    nodes.pass(1_000);
+    assert_eq!((nodes[0].count("q"), nodes[2].count("q")), (53, 0));
+    nodes.pass(5_000);
+    assert_eq!((nodes[0].count("q"), nodes[2].count("q")), (52, 1));
+    nodes.stall(None);
+    nodes.exchange();
+    assert_eq!(nodes[1].held_on("q"), bodies(0..2_100).join(" "));
+}
+
+#[test]
+fn a_message_does_not_bounce_between_nodes_with_more_selectors_than_they_tell_each_other() {
+    let mut nodes = nodes(2, 0);
+    for node in 0..2 {
+        nodes[node].is_checked = false;
+        for n in 1..=1_025 {
+            nodes[node].consume_with(CLIENT, n, "q", Some(Anycast), |open| {
+                open.selector = format!("n = {n}");
+            });
+        }
+    }
+    nodes.send(0, "q", Anycast, "unwanted");
+    assert_eq!(nodes.held_on("q").concat(), "unwanted");
+}
+
+#[test]
+fn of_a_last_value_queue_only_the_last_values_move() {
+    let overrides = AddressSettingsOverrides {
+        default_last_value_queue: Some(true),
+        ..Default::default()
+    };
+    let mut nodes = nodes_with(2, 0, OnDemand, &overrides);
+    for (key, body) in [("x", "old"), ("y", "other"), ("x", "new")] {
+        let sent = with_property(message("q", body), LAST_VALUE, Value::Text(key));
+        nodes[0].send(CLIENT, sent, Some(Anycast));
+    }
+    consume(&mut nodes, 1, 1, "");
+    assert_eq!(nodes.held_on("q"), ["", "other new"]);
 }

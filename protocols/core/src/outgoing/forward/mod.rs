@@ -9,6 +9,7 @@
 //! The local consumer opens only when the target is ready. A message is acknowledged here only after the target has
 //! confirmed it; all others return to their queue when the connection ends.
 
+mod diverts;
 mod in_flight;
 mod notifications;
 mod routes;
@@ -21,7 +22,7 @@ use std::time::Duration;
 
 use hind_model::event::Event;
 use hind_model::message::Message;
-use hind_model::outgoing::{Dial, Forward, Order, Report};
+use hind_model::outgoing::{Caveat, Dial, Forward, Order, Report};
 use hind_model::protocol::Close;
 use hind_model::random::Random;
 use hind_model::security::user::Credentials;
@@ -35,6 +36,7 @@ use crate::codec::Packet;
 use crate::codec::packet::address::BindingQuery;
 use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::topology::ClusterTopology;
+use diverts::{DivertQuery, Diverts};
 use notifications::Notifications;
 use target::Identification;
 
@@ -51,6 +53,7 @@ pub(super) struct Forwarder {
     identification: Identification,
     /// The session of the forwarded messages; `None` until the initial topology is complete.
     session: Option<SessionChannel>,
+    divert_query: Option<DivertQuery>,
     notifications: Option<Notifications>,
     /// When the wait for the reset marker of the notifications ends.
     reset_due: Option<Instant>,
@@ -68,6 +71,7 @@ impl Forwarder {
             names: unique_names(forward.node_id, dial.id, now),
             identification: Identification::default(),
             session: None,
+            divert_query: None,
             notifications: None,
             reset_due: None,
             early: Vec::new(),
@@ -94,8 +98,9 @@ impl Forwarder {
         if self.session.is_some() || !cx.client.has_topology() {
             return Ok(());
         }
-        if let Some(link) = &self.transfer.forward().cluster {
-            target::check_node(self.node_id(cx).as_deref(), &link.target)?;
+        match &self.transfer.forward().cluster {
+            Some(link) => target::check_node(self.node_id(cx).as_deref(), &link.target)?,
+            None => cx.client.probe(&mut cx.out.bytes),
         }
         self.session = Some(self.create_session(cx));
         Ok(())
@@ -139,11 +144,37 @@ impl Forwarder {
             self.reset_due = notifications.awaits_reset().then_some(due);
             return Ok(());
         }
-        let name = self.transfer.forward().forwarding_address.as_deref();
+        let name = self.transfer.forward().forwarding_address.clone();
         let (Packet::BindingQueryResponse(found), Some(name)) = (reply, name) else {
             return Err(failed(format!("unexpected reply {:?}", reply.kind())));
         };
-        target::check_address(name, found)?;
+        // Hind refuses a message that neither a queue nor a divert takes.
+        if target::check_address(&name, found)? || cx.client.hind_node_id().is_some() {
+            self.establish(cx);
+        } else {
+            let (session, due) = (
+                self.create_session(cx),
+                cx.now.monotonic.after(self.call_timeout),
+            );
+            self.divert_query = Some(DivertQuery::new(session, name, &self.names.uuid(), due));
+        }
+        Ok(())
+    }
+
+    /// Continues with the result of the [`DivertQuery`], if it has one.
+    fn diverts_found(&mut self, result: Option<Diverts>, cx: &mut Context<'_>) -> Step {
+        match result {
+            None => return Ok(()),
+            Some(Diverts::Absent) => {
+                let name = self.transfer.forward().forwarding_address.as_deref();
+                return Err(target::address_fault(
+                    name.unwrap_or_default(),
+                    "has no queue",
+                ));
+            }
+            Some(Diverts::Unknown) => cx.report(Report::Caveat(Caveat::NoQueue)),
+            Some(Diverts::Present) => {}
+        }
         self.establish(cx);
         Ok(())
     }
@@ -163,6 +194,9 @@ impl Forwarder {
         let node_id = self.node_id(cx);
         let is_hind = cx.client.hind_node_id().is_some();
         cx.report(Report::Established { node_id, is_hind });
+        if cx.client.is_first_release() {
+            cx.report(Report::Caveat(Caveat::FirstRelease));
+        }
         self.transfer.begin(session, cx);
         for message in std::mem::take(&mut self.early) {
             self.send_as_it_is(message, cx);
@@ -200,6 +234,10 @@ fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Close {
 
 impl Job for Forwarder {
     fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
+        if let Some(query) = self.divert_query.as_mut().filter(|it| it.is_for(&incoming)) {
+            let result = query.incoming(incoming, cx);
+            return self.diverts_found(result, cx);
+        }
         match incoming {
             Incoming::Outcome(session, sequence, outcome) if Some(session) == self.session => {
                 self.transfer.outcome(sequence, outcome.err(), cx);
@@ -246,6 +284,8 @@ impl Job for Forwarder {
                 cx.client.hind_node_id().is_some(),
             ));
         }
+        let result = self.divert_query.as_mut().and_then(|it| it.expire(cx));
+        self.diverts_found(result, cx)?;
         self.transfer.proceed(cx)?;
         match self.transfer.is_finished() {
             true => Err(Close::Orderly),
@@ -254,7 +294,8 @@ impl Job for Forwarder {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.reset_due.or(self.transfer.deadline())
+        let query = self.divert_query.as_ref().and_then(DivertQuery::deadline);
+        self.reset_due.or(query).or(self.transfer.deadline())
     }
 
     fn end(&mut self, cx: &mut Context<'_>) {

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::protocol::Close;
 use hind_model::topology::Member;
 
 use crate::codec::packet::address::BindingQueryResponse;
@@ -55,21 +56,28 @@ pub(super) fn address_and_queue(name: &str) -> (&str, Option<&str>) {
     }
 }
 
-/// The target confirms a message that reaches no queue, and discards it. That is right only for a topic without subscribers.
-pub(super) fn check_address(name: &str, found: &BindingQueryResponse) -> Step {
+/// Whether the forwarding address keeps a message without the help of a divert. The target confirms a message that reaches no
+/// queue, and discards it; that is right only for a topic without subscribers.
+///
+/// # Errors
+/// The address, or the queue of an FQQN, does not exist.
+pub(super) fn check_address(name: &str, found: &BindingQueryResponse) -> Result<bool, Close> {
+    if !found.exists {
+        return Err(address_fault(name, "does not exist"));
+    }
     // An older broker does not state the routing types.
     let may_be_topic = found.routing.0.as_ref().is_none_or(|it| it.multicast);
-    let has_queue = match address_and_queue(name).1 {
+    match address_and_queue(name).1 {
         // The name of a queue on another node ends with that node's id.
-        Some(queue) => found.queues.iter().any(|it| it.0.contains(queue)),
-        None => may_be_topic || !found.queues.is_empty(),
-    };
-    let fault = match (found.exists, has_queue) {
-        (true, true) => return Ok(()),
-        (true, false) => "has no queue",
-        (false, _) => "does not exist",
-    };
-    Err(failed(format!(
+        Some(queue) if found.queues.iter().any(|it| it.0.contains(queue)) => Ok(true),
+        Some(_) => Err(address_fault(name, "has no queue")),
+        None => Ok(may_be_topic || !found.queues.is_empty()),
+    }
+}
+
+/// Ends an attempt because of its forwarding address.
+pub(super) fn address_fault(name: &str, fault: &str) -> Close {
+    failed(format!(
         "the forwarding address {name} {fault} at the target; create it there"
-    )))
+    ))
 }

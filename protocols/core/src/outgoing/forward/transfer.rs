@@ -96,6 +96,11 @@ impl Transfer {
     /// The target is ready for messages in this session.
     pub fn begin(&mut self, session: SessionChannel, cx: &mut Context<'_>) {
         let is_hind = cx.client.hind_node_id().is_some();
+        if cx.client.is_first_release() {
+            // It would store an embedded message undecoded. A producer's duplicate id is no substitute for the bridge's: it
+            // stays on the message, and would drop the copies that a consumer sends on.
+            (self.forward.duplicate_detection, self.embedding) = (false, None);
+        }
         let create = Packet::CreateProducer(CreateProducer {
             id: PRODUCER,
             address: None,

@@ -25,7 +25,7 @@ const REASON_MAX: usize = 1_000;
 
 /// What a request is for.
 #[derive(Debug)]
-pub(super) enum Purpose {
+pub(in crate::outgoing) enum Purpose {
     NodeId,
     Create(Arc<CreateQueue>),
     /// An existing queue of that name may be on another address, or be disabled. Messages for it would be confirmed and dropped.
@@ -33,11 +33,12 @@ pub(super) enum Purpose {
     Enabled(Arc<CreateQueue>),
     QueueId(Arc<CreateQueue>),
     DuplicateIds,
+    Bindings,
 }
 
 /// A session of its own for management.
 #[derive(Debug)]
-pub(super) struct Management {
+pub(in crate::outgoing) struct Management {
     pub session: SessionChannel,
     address: Arc<str>,
     reply_queue: String,
@@ -141,6 +142,12 @@ impl Management {
         );
     }
 
+    /// Asks for the names of the queues and diverts of an address.
+    pub fn list_bindings(&mut self, address: &str, cx: &mut Context<'_>) {
+        let resource = format!("address.{address}");
+        self.ask(Purpose::Bindings, &resource, "bindingNames", None, cx);
+    }
+
     /// Calls the operation `name`, or without `parameters` reads the attribute.
     fn ask(
         &mut self,
@@ -211,6 +218,7 @@ impl Management {
         Err(failed(match purpose {
             Purpose::NodeId => format!("the target does not state its node id: {reason}"),
             Purpose::DuplicateIds => format!("the target refused duplicate ids: {reason}"),
+            Purpose::Bindings => format!("the target does not list its bindings: {reason}"),
             Purpose::Create(it)
             | Purpose::Address(it)
             | Purpose::Enabled(it)

@@ -9,7 +9,7 @@
 //! duplicate id, and is acknowledged here after the target has confirmed it.
 
 mod branch;
-mod management;
+pub(super) mod management;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -4,6 +4,7 @@
 mod opening;
 mod recorded;
 mod sending;
+mod target;
 
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;

@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_core::codec::packet::address::{BindingQueryResponse, QueueDefaults, SupportedRouting};
 use hind_core::codec::packet::connection::{Exception, NullResponse, Ping, code};
 use hind_core::codec::packet::consumer::Receive;
 use hind_core::codec::{self, Form, HeadBuilder, Packet, Since, Value, channel};
@@ -13,12 +12,12 @@ use hind_model::message::{Kind, Message};
 use hind_model::outgoing::{Forward, Order, Report};
 
 use super::{
-    Bridge, CALL_TIMEOUT, NOTIFICATIONS, SENDS, TARGET_PORT, cluster_bridge, core_bridge, ids,
+    Bridge, CALL_TIMEOUT, NOTIFICATIONS, TARGET_PORT, cluster_bridge, core_bridge, ids,
     reports, topology,
 };
 use crate::driver::Driver;
 
-fn consumes(commands: &[Command]) -> bool {
+pub(super) fn consumes(commands: &[Command]) -> bool {
     commands
         .iter()
         .any(|it| matches!(it, Command::Consumer(..)))
@@ -52,54 +51,6 @@ impl Bridge {
             delivery_count: 1,
         };
         self.target_sends(NOTIFICATIONS, &Packet::Receive(receive));
-    }
-}
-
-#[test]
-fn a_bridge_consumes_only_if_its_forwarding_address_would_keep_the_messages() {
-    for (name, exists, multicast, queue, fault) in [
-        ("out", true, false, Some("out"), None),
-        ("out", true, true, None, None),
-        ("out::q", true, true, Some("q"), None),
-        ("out", false, false, None, Some("does not exist")),
-        ("out", true, false, None, Some("has no queue")),
-        ("out::q", true, true, Some("other"), Some("has no queue")),
-    ] {
-        let mut bridge = Bridge::dial(Forward {
-            forwarding_address: Some(name.into()),
-            ..core_bridge()
-        });
-        bridge.announce("b", TARGET_PORT, 1, true);
-        bridge.accept_session();
-        let packets = bridge.packets();
-        assert!(matches!(packets.last(), Some(Packet::BindingQuery(it)) if it.address.0 == "out"));
-        assert!(!consumes(&bridge.asked()));
-        let defaults = QueueDefaults {
-            purge_on_no_consumers: false,
-            consumers_max: -1,
-            exclusive: None,
-            last_value: None,
-            last_value_key: None,
-            non_destructive: None,
-            consumers_before_dispatch: None,
-            delay_before_dispatch: None,
-        };
-        let anycast = !multicast;
-        let found = BindingQueryResponse {
-            exists,
-            queues: queue.into_iter().map(Into::into).collect(),
-            auto_create_queues: Form(Some(true)),
-            auto_create_addresses: Form(Some(true)),
-            defaults: Form(Some(Box::new(defaults))),
-            routing: Form(Some(SupportedRouting { multicast, anycast })),
-        };
-        bridge.target_sends(SENDS, &Packet::BindingQueryResponse(Box::new(found)));
-        assert_eq!(
-            consumes(&bridge.asked()),
-            fault.is_none(),
-            "{name} {queue:?}"
-        );
-        assert!(fault.is_none_or(|fault| bridge.reason().contains(fault)));
     }
 }
 
@@ -150,7 +101,7 @@ fn an_older_broker_is_asked_for_a_session_of_its_own_version() {
         update.server_version = Form(stated);
         bridge.target_sends(channel::CONTROL, &Packet::ClusterTopology(Box::new(update)));
         assert!(
-            matches!(&bridge.packets()[..], [Packet::CreateSession(it)] if it.version == asked)
+            matches!(&bridge.packets()[..], [.., Packet::CreateSession(it)] if it.version == asked)
         );
     }
 }
