@@ -132,7 +132,8 @@ impl Announcement {
     }
 
     fn common_properties(&self, filter: &str) -> PropertiesBuilder {
-        const NAMES_AND_NUMBERS: usize = 200;
+        // With capacity for the member's name in a stored binding: growing would double the memory that it keeps.
+        const NAMES_AND_NUMBERS: usize = 240;
         let mut properties = PropertiesBuilder::with_capacity(NAMES_AND_NUMBERS + self.text_len());
         properties.push(ADDRESS, Value::Text(&self.address));
         let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);

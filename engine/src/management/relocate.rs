@@ -17,6 +17,7 @@ use crate::flow_control::address_full::drops;
 use crate::queue::tally::Departure;
 use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;
+use crate::routing::cluster::remote_address::reaches_remote_queues;
 use crate::routing::undelivered::{Cause, copy_of};
 use crate::routing::{Routed, Router, Target, duplicate_id};
 use crate::storage::record::Record;
@@ -91,7 +92,7 @@ pub(super) fn retry_message(
     let is_named_as_address = *origin.name() == address && origin.address == address;
     let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
     let routed = match copy {
-        // As in Artemis, the address then routes it anew, with its diverts and its queues' filters.
+        // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
         Some(copy) if is_named_as_address => {
             let copy = Message { address, ..copy };
             route_if_admitted(router, copy, address_id, routing, turn)?
@@ -176,7 +177,7 @@ pub(super) fn deliver_now(
     cx.set_alarm(queue);
 }
 
-/// Whether the message's dead-letter or expiry address has a queue or a divert. Creates what the settings ask for.
+/// Whether the message's dead-letter or expiry address has a divert, or a queue on any node. Creates what the settings ask for.
 ///
 /// # Errors
 /// That address is full and refuses messages.
@@ -199,7 +200,9 @@ pub(super) fn has_undelivered_target(
     let (cx, pages) = (&router.cx, &router.pages);
     match router.flow.refuses_at_once(cx, pages, target.address) {
         Some(refusal) if has_queue => Err(refusal),
-        _ => Ok(has_queue || !router.diverts().of(&name).is_empty()),
+        _ => Ok(has_queue
+            || !router.diverts().of(&name).is_empty()
+            || reaches_remote_queues(&router.cluster, &name)),
     }
 }
 
@@ -287,7 +290,7 @@ fn route_if_admitted(
         queue: None,
     };
     let is_admitted = !drops(cx, pages, address);
-    Ok(is_admitted.then(|| router.route_to(copy.into(), target, routing, None, turn)))
+    Ok(is_admitted.then(|| router.route_relocated(copy, target, routing, turn)))
 }
 
 /// Stores the copy and, with a `departure`, removes the original. Nothing changes if no queue takes the copy.

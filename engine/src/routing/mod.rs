@@ -104,9 +104,9 @@ pub(crate) struct Target {
 enum Purpose {
     /// A client or a divert sends it: diverts and the policy `DROP` apply.
     Send,
-    /// It was dead-lettered or has expired: diverts apply, and a full address takes it.
+    /// It was dead-lettered, has expired, or an operator sends it on: diverts apply, and a full address takes it.
     Undelivered,
-    /// The broker places it. Diverts apply unless the target is one queue.
+    /// The broker places it, on this node. Diverts apply unless the target is one queue.
     Placement,
 }
 
@@ -248,6 +248,24 @@ impl Router {
     /// two that name each other would loop.
     fn route_undelivered(&mut self, copy: Message, target: Target, turn: &mut Turn<'_>) -> Routed {
         self.route_for(Purpose::Undelivered, copy.into(), target, None, None, turn)
+    }
+
+    /// Routes a copy that an operator moves or retries. Unless it names its queue, it is load-balanced.
+    pub(crate) fn route_relocated(
+        &mut self,
+        copy: Message,
+        target: Target,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Routed {
+        self.route_for(
+            Purpose::Undelivered,
+            copy.into(),
+            target,
+            routing,
+            None,
+            turn,
+        )
     }
 
     fn route_for(

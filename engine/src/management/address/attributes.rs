@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The attributes of an address.
 
+use std::sync::Arc;
+
 use hind_model::json::Json;
 
 use crate::address::registry::Address;
 use crate::management::broker::settings::{roles_as_json, roles_on};
 use crate::management::operation::{Attribute, Look};
+use crate::routing::cluster::remote_address::bindings_on;
 use crate::routing::retroactive::is_retroactive;
 
 /// Every attribute of Artemis's `AddressControl`.
@@ -21,7 +24,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
         limit.map_or(0, percent).into()
     }),
     get("getAddressSize", |of| of.at.size().into()),
-    get("getAllQueueNames", queue_names),
+    get("getAllQueueNames", |of| {
+        Vec::from_iter(local_names(of).chain(remote_names(of))).into()
+    }),
     get("isAutoCreated", |of| of.at.record.auto_created.into()),
     get("getBindingNames", binding_names),
     get("getCurrentDuplicateIdCacheSize", |of| {
@@ -53,8 +58,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
         or_none(of.at.settings.prefetch_page_messages)
     }),
     get("getQueueCount", |of| of.at.queues.len().into()),
-    get("getQueueNames", queue_names),
-    get("getRemoteQueueNames", |_| Json::List(Vec::new())),
+    get("getQueueNames", |of| Vec::from_iter(local_names(of)).into()),
+    get("getRemoteQueueNames", |of| {
+        Vec::from_iter(remote_names(of)).into()
+    }),
     get("isRetroactiveResource", |of| {
         is_retroactive(&of.at.record.name).into()
     }),
@@ -88,15 +95,19 @@ fn routing_types(of: Look<'_, Address>) -> Json {
         .into()
 }
 
-fn queue_names(of: Look<'_, Address>) -> Json {
-    let queues = of.at.queues.iter();
-    let queues = queues.filter_map(|id| of.cx.state.queues.get(*id));
-    queues.map(|queue| queue.name()).collect::<Vec<_>>().into()
+fn local_names(of: Look<'_, Address>) -> impl Iterator<Item = &Arc<str>> {
+    let (ids, queues) = (of.at.queues.iter(), &of.cx.state.queues);
+    ids.filter_map(move |id| Some(queues.get(*id)?.name()))
+}
+
+/// The queues of other nodes. As in Artemis, each name ends with the id of its node.
+fn remote_names(of: Look<'_, Address>) -> impl Iterator<Item = &Arc<str>> {
+    let bindings = bindings_on(&of.router.cluster, &of.at.record.name);
+    bindings.map(|binding| &binding.announced.cluster_name)
 }
 
 fn binding_names(of: Look<'_, Address>) -> Json {
-    let queues = of.at.queues.iter();
-    let queues = queues.filter_map(|id| Some(of.cx.state.queues.get(*id)?.name()));
+    let queues = local_names(of).chain(remote_names(of));
     let diverts = of.router.diverts().iter().map(|divert| &divert.deployment);
     let diverts = diverts.filter(|divert| divert.address == of.at.record.name);
     let names = queues.chain(diverts.map(|divert| &divert.name));

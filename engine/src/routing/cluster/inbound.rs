@@ -24,7 +24,9 @@ use crate::cluster::notification::{
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::turn::Turn;
-use crate::work::BINDING;
+
+/// The [work](crate::work) of reading a notification and of adding or removing its binding, which is in three indexes.
+const CHANGE: u64 = 24;
 
 impl Router {
     /// Applies a notification from a member of the cluster connection with this index.
@@ -35,7 +37,7 @@ impl Router {
         properties: &Properties,
         turn: &mut Turn<'_>,
     ) {
-        self.cx.spend(BINDING / 2);
+        self.cx.spend(CHANGE);
         let id = self.cluster.find_member(connection, node_id);
         let Some((id, member)) = id.and_then(|id| Some((id, self.cluster.members.get_mut(&id)?)))
         else {
@@ -292,7 +294,7 @@ pub(crate) fn continue_review(router: &mut Router, turn: &mut Turn<'_>) {
         review.after = id;
         let member = router.cluster.members.get(&binding.member);
         if member.is_none_or(|it| it.has_dropped(&binding.announced, binding.generation)) {
-            router.cx.spend(BINDING / 2);
+            router.cx.spend(CHANGE);
             remove_binding(router, id, turn);
             continue;
         }
@@ -300,7 +302,6 @@ pub(crate) fn continue_review(router: &mut Router, turn: &mut Turn<'_>) {
             clear_consumers(router, id, turn);
         }
         if stores_again {
-            router.cx.spend(BINDING / 2);
             store_binding(router, id, true, turn);
         }
     }

@@ -15,6 +15,6 @@ pub(crate) mod mqtt;
 pub(crate) mod outbound;
 pub(crate) mod redistribute;
 pub(super) mod relay;
-pub(super) mod remote_address;
+pub(crate) mod remote_address;
 pub(super) mod retained;
 mod stored;

@@ -34,8 +34,10 @@ use crate::turn::Turn;
 const LIST_WINDOW: usize = 4_096;
 /// The connection of a member is closed when this many notifications wait for it. It gets a new list when it reconnects.
 const BACKLOG_MAX: usize = 262_144;
-/// The [work](crate::work) of building, filtering and enqueuing a notification for one feed.
+/// The [work](crate::work) of filtering and enqueuing a notification for one feed.
 const NOTIFICATION: u64 = 8;
+/// The work of building a notification of a list, which no other feed shares.
+const LIST_ENTRY: u64 = 20;
 
 /// The queues of the feeds that get a notification.
 type Recipients = SmallVec<[QueueId; 8]>;
@@ -167,6 +169,7 @@ pub(super) fn pass_on(
     selector: Option<&str>,
     turn: &mut Turn<'_>,
 ) {
+    router.cx.spend(1);
     let Some(binding) = router.cluster.bindings.get(id) else {
         return;
     };
@@ -182,6 +185,7 @@ pub(super) fn pass_on(
     };
     send(router, &to, kind, properties(), turn);
     if let Some(address) = observed {
+        router.cx.spend(NOTIFICATION);
         router.notify(address, kind, properties(), turn);
     }
 }
@@ -283,6 +287,7 @@ pub(crate) fn continue_lists(router: &mut Router, turn: &mut Turn<'_>) {
         feed.position = position;
         let (queue, follows_changes) = (feed.queue, feed.follows_changes);
         if let Some((announced, selectors)) = list_entry(router, position) {
+            router.cx.spend(LIST_ENTRY);
             let to = [queue];
             send(
                 router,

@@ -62,6 +62,8 @@ pub(super) fn note_remote_change(router: &mut Router, binding: QueueId) {
         let queues = address.queues.iter().filter_map(|id| state.queues.get(*id));
         let anycast = queues.filter(|it| it.routing() == RoutingType::Anycast);
         changed.extend(anycast.map(Queue::id));
+        let examined = address.queues.len();
+        router.cx.state.work.spend_each(examined / 4);
     }
 }
 

@@ -21,7 +21,8 @@ pub(crate) struct RemoteAddress {
     pub is_temporary: bool,
 }
 
-fn bindings_on<'a>(
+/// The remote queues that are bound to exactly this address.
+pub(crate) fn bindings_on<'a>(
     cluster: &'a Cluster,
     address: &'a Arc<str>,
 ) -> impl Iterator<Item = &'a RemoteBinding> {

@@ -15,6 +15,8 @@ use crate::turn::Turn;
 
 /// The property with the name of the member's store-and-forward queue.
 const MEMBER: &str = "member";
+/// The [work](crate::work) of building and encoding a binding's record.
+const RECORD: u64 = 12;
 
 /// Whether a message could be lost if the binding were unknown after a restart: it may be a durable subscription, or
 /// messages from a third node may name it. An anycast message of a local producer stays on this node instead, unless
@@ -40,6 +42,7 @@ pub(super) fn store_binding(router: &mut Router, id: QueueId, again: bool, turn:
     });
     let stored = router.cx.state.remote_bindings.get(id.0);
     if wanted.as_ref() != stored || again && stored.is_some() {
+        router.cx.spend(RECORD);
         let record = StoredBindings::record_of(id.0, wanted.unwrap_or_default());
         router.cx.commit(None, &[record], true, turn);
     }

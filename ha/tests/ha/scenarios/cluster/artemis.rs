@@ -10,6 +10,7 @@ use hind_ha::Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
 use hind_model::command::Command;
+use hind_model::id::ConnectionId;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::message::{Properties, PropertiesBuilder, Value};
 use hind_model::outgoing::Report;
@@ -145,6 +146,26 @@ fn many_bindings_are_removed_over_several_turns() {
     assert!(broker.finish_work() > 20);
     broker.release_disk();
     assert_eq!(routed(&mut broker, "news", Some(Multicast)), [0; 0]);
+}
+
+#[test]
+fn a_long_list_is_applied_and_its_departed_member_forgotten_over_several_turns() {
+    let (mut broker, link) = linked();
+    broker.limit_work();
+    let list = (0..200).map(|id| Report::Notification(subscription(&format!("s{id}"), id)));
+    let list = list.map(|report| Command::Outgoing(link.dial.id, report.into()));
+    let from = ConnectionId(link.connection);
+    broker.hold_disk = true;
+    broker.bounded(Input::Client(from, list.collect()));
+    assert!(broker.finish_work() > 50);
+    broker.release_disk();
+    assert_eq!(broker.node.engine().remote_queues().count(), 200);
+
+    link.cut(&mut broker);
+    broker.hold_disk = true;
+    broker.drop_queue(&link.queue());
+    assert!(broker.finish_work() > 50);
+    assert_eq!(broker.node.engine().remote_queues().count(), 0);
 }
 
 #[test]

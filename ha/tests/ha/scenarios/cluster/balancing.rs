@@ -12,8 +12,9 @@ use hind_model::message::{Qos, Value};
 
 use super::nodes::*;
 use crate::scenarios::broker::*;
-use crate::scenarios::client::{attach, published};
+use crate::scenarios::client::{attach, published, will};
 use crate::scenarios::diverts::divert;
+use crate::scenarios::management::{Ask, request};
 
 /// Three nodes that all have the anycast queue `q`.
 fn with_queues(balancing: MessageLoadBalancing) -> Nodes {
@@ -87,6 +88,101 @@ fn without_load_balancing_only_subscriptions_get_messages_from_other_nodes() {
         nodes.send(0, "news", Multicast, "c");
         assert_eq!(nodes.held_on("q"), ["a b", "", ""]);
         assert_eq!(nodes[1].held_on("daily"), "c");
+    }
+}
+
+#[test]
+fn a_shared_subscription_is_balanced_in_the_way_of_each_setting() {
+    for (balancing, expected) in [
+        (MessageLoadBalancing::OnDemand, ["", "a b c", ""]),
+        (OffWithRedistribution, ["", "a b c", ""]),
+        (Strict, ["a", "b", "c"]),
+        (Off, ["a b c", "", ""]),
+    ] {
+        let mut nodes = with_queues(balancing);
+        for node in 0..3 {
+            nodes[node].add_queue(CLIENT, durable_queue("news", "shared", Multicast));
+        }
+        nodes[1].consume(CLIENT, 1, "news::shared", None);
+        nodes.send(0, "news", Multicast, "a b c");
+        assert_eq!(nodes.held_on("shared"), expected, "{balancing:?}");
+    }
+}
+
+#[test]
+fn a_will_reaches_a_subscription_on_another_node() {
+    let mut nodes = Nodes::start(2);
+    nodes[1].add_queue(CLIENT, durable_queue("wills.#", "watcher", Multicast));
+    let mut phone = attach("phone");
+    phone.will = will("wills.phone", 0);
+    nodes[0].attach(2, phone);
+    nodes.exchange();
+    nodes[0].lose(2);
+    nodes.exchange();
+    assert_eq!(nodes[1].held_on("watcher"), "gone");
+}
+
+/// Calls an operation of a queue on the first node.
+fn operate(nodes: &mut Nodes, queue: &str, operation: &str, parameters: &str) {
+    nodes.exchange();
+    let call = request(
+        &format!("queue.{queue}"),
+        &Ask::Operation(operation, parameters),
+    );
+    nodes[0].send(CLIENT, call, None);
+    nodes.exchange();
+}
+
+/// Two nodes with the dead-letter address `dead`, and an operator on the first, whose queue `q` has the message `a`.
+fn with_operator() -> Nodes {
+    let mut nodes = Nodes::with(2, |_, settings| {
+        let overrides = AddressSettingsOverrides {
+            dead_letter_address: Some(Some("dead".to_owned())),
+            ..AddressSettingsOverrides::default()
+        };
+        set_for_all(settings, overrides);
+    });
+    nodes[0].consume(CLIENT, 1, "replies", Some(Anycast));
+    nodes.send(0, "q", Anycast, "a");
+    nodes
+}
+
+#[test]
+fn an_operator_sends_a_message_to_a_dead_letter_queue_that_only_another_node_has() {
+    let mut nodes = with_operator();
+    nodes[1].add_queue(CLIENT, durable_queue("dead", "dead", Anycast));
+    operate(
+        &mut nodes,
+        "q",
+        "sendMessagesToDeadLetterAddress",
+        r#"[""]"#,
+    );
+    assert_eq!(nodes.held_on("dead"), ["", "a"]);
+}
+
+#[test]
+fn a_moved_message_stays_on_its_node_and_a_retried_one_goes_to_a_consumer() {
+    let mut nodes = with_operator();
+    nodes[0].add_queue(CLIENT, durable_queue("parked", "parked", Anycast));
+    nodes[1].consume(CLIENT, 1, "parked", Some(Anycast));
+    nodes[1].consume(CLIENT, 2, "q", Some(Anycast));
+    operate(&mut nodes, "q", "moveMessages", r#"["","parked"]"#);
+    assert_eq!(nodes.held_on("parked"), ["a", ""]);
+    operate(&mut nodes, "parked", "retryMessages", "[]");
+    assert_eq!(nodes.held_on("q"), ["", "a"]);
+}
+
+#[test]
+fn an_address_names_the_queues_of_other_nodes() {
+    let mut nodes = with_operator();
+    nodes[1].add_queue(CLIENT, durable_queue("q", "far", Anycast));
+    nodes.exchange();
+    let far = format!("far{}", nodes[1].cluster_node_id());
+    let (remote, all) = (format!(r#"[["{far}"]]"#), format!(r#"[["q","{far}"]]"#));
+    assert_eq!(nodes[0].attribute("address.q", "RemoteQueueNames"), remote);
+    assert_eq!(nodes[0].attribute("address.q", "QueueNames"), r#"[["q"]]"#);
+    for name in ["AllQueueNames", "BindingNames"] {
+        assert_eq!(nodes[0].attribute("address.q", name), all);
     }
 }
 

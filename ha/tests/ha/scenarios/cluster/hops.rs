@@ -39,6 +39,21 @@ fn in_a_chain_messages_reach_the_queues_within_max_hops() {
 }
 
 #[test]
+fn without_hops_or_a_direct_connection_no_message_leaves_the_node() {
+    for mut nodes in [
+        linked(0, &[&[1, 2], &[0], &[0]]),
+        linked(1, &[&[1], &[2], &[0]]),
+    ] {
+        nodes[2].add_queue(CLIENT, durable_queue("news", "daily", Multicast));
+        nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
+        nodes.send(0, "news", Multicast, "a");
+        nodes.send(0, "q", Anycast, "b");
+        assert_eq!(nodes[2].held_on("daily"), "");
+        assert_eq!(nodes.held_on("q"), ["b", "", ""]);
+    }
+}
+
+#[test]
 fn anycast_messages_avoid_a_far_queue_whose_node_is_cut_off() {
     let mut nodes = linked(2, &[&[1], &[2], &[]]);
     nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
