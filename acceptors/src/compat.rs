@@ -3,6 +3,8 @@
 //!
 //! Each module here is re-exported by the crate's module of the same name. The workspace itself uses the new paths.
 
+pub(crate) mod cluster;
+
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

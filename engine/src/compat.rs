@@ -249,3 +249,43 @@ pub(crate) mod transaction {
     #[deprecated(note = "use hind_engine::state::prepared")]
     pub use crate::state::prepared;
 }
+
+/// Methods whose successors also take the settings of the cluster.
+mod unclustered {
+    use std::sync::Arc;
+
+    use hind_model::address::settings::AddressSettings;
+    use hind_model::event::Refusal;
+    use hind_model::security::permissions::Permission;
+
+    use crate::session::Session;
+    use crate::settings::Settings;
+    use crate::state::State;
+
+    impl Session {
+        /// [`Session::authorize`] outside a cluster.
+        ///
+        /// # Errors
+        /// No role of the user has the permission there.
+        #[deprecated(note = "use authorize")]
+        pub fn check(
+            &mut self,
+            settings: &Settings,
+            permission: Permission,
+            name: &Arc<str>,
+        ) -> Result<(), Refusal> {
+            self.authorize_unless(settings, permission, name, || false)
+        }
+    }
+
+    impl State {
+        /// [`State::merged_settings_of`] outside a cluster.
+        #[deprecated(note = "use merged_settings_of")]
+        pub fn settings_of(settings: &Settings, address: &str) -> Arc<AddressSettings> {
+            let name = settings.lookup_name(address);
+            Arc::new(AddressSettings::merged(
+                settings.address_settings.all(&name),
+            ))
+        }
+    }
+}

@@ -48,7 +48,7 @@ use crate::scale_down::ScaleDowns;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
 use crate::session::metadata::MetadataCounts;
-use crate::settings::Settings;
+use crate::settings::{ClusteredSettings, Settings};
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::storage::{Liveness, Position};
@@ -98,6 +98,11 @@ pub struct Engine {
 impl Engine {
     /// An empty engine, to be filled by [`Engine::replay`] and started by [`Engine::start`].
     pub fn new(settings: Settings, seed: u64) -> Self {
+        Self::clustered(settings.into(), seed)
+    }
+
+    /// Like [`Engine::new`], with bridges and cluster connections.
+    pub fn clustered(settings: ClusteredSettings, seed: u64) -> Self {
         Self {
             management: Management::new(&settings.management),
             router: Router::new(Context::new(settings, seed)),
@@ -260,6 +265,9 @@ impl Engine {
                     .xa(&mut self.router, from, session, command, ticket, turn)
             }
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
+            Command::MeetInGroup(member, group) => {
+                (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
+            }
             Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
             Command::Advisory(command) => {
                 advisory::advisory_command(&mut self.router, from, command, turn)

@@ -14,3 +14,6 @@ pub use crate::compat::settings::*;
 pub use hind_model::settings::{
     AddressDeployment, EngineSettings as Settings, Limits, QueueDeployment,
 };
+
+/// The engine's settings with those of the cluster.
+pub type ClusteredSettings = hind_model::settings::Clustered<Settings>;

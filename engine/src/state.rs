@@ -33,9 +33,9 @@ use crate::client_session::ClientSessions;
 use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::session::bridge_id_cache::{self, is_bridge_cache};
-use crate::settings::Settings;
 use crate::settings::runtime::RuntimeSettings;
 use crate::settings::store_and_forward::{is_store_and_forward, make_lossless};
+use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Liveness;
 use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
@@ -59,9 +59,9 @@ use settings::MergedSettings;
 #[derive(Debug)]
 pub struct State {
     /// The effective settings: the configuration with the run-time settings applied.
-    pub(crate) settings: Arc<Settings>,
+    pub(crate) settings: Arc<ClusteredSettings>,
     /// The configuration alone.
-    pub(crate) configured: Arc<Settings>,
+    pub(crate) configured: Arc<ClusteredSettings>,
     /// The merged settings that addresses share.
     merged_settings: MergedSettings,
     /// The settings that operators have created through management.
@@ -119,6 +119,10 @@ pub struct State {
 impl State {
     /// An empty state.
     pub fn new(settings: Arc<Settings>) -> Self {
+        Self::clustered(Arc::new(Arc::unwrap_or_clone(settings).into()))
+    }
+
+    pub(crate) fn clustered(settings: Arc<ClusteredSettings>) -> Self {
         Self {
             addresses: Addresses::new(settings.wildcard),
             queues: Queues::default(),
@@ -173,12 +177,12 @@ impl State {
     }
 
     /// The effective settings.
-    pub(crate) fn settings(&self) -> Arc<Settings> {
+    pub(crate) fn settings(&self) -> Arc<ClusteredSettings> {
         self.settings.clone()
     }
 
     /// The merged settings of all matches that apply to an address.
-    pub fn settings_of(settings: &Settings, address: &str) -> Arc<AddressSettings> {
+    pub fn merged_settings_of(settings: &ClusteredSettings, address: &str) -> Arc<AddressSettings> {
         let name = settings.lookup_name(address);
         let merged = AddressSettings::merged(settings.address_settings.all(&name));
         Arc::new(match is_store_and_forward(settings, address) {

@@ -12,6 +12,7 @@ use hind_model::command::Command;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing::OutgoingId;
+use hind_model::settings::Clustered;
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -64,6 +65,8 @@ pub enum Input {
     DiskSpace(DiskSpace),
     /// The configuration was reloaded.
     Configuration(Box<Reloadable>),
+    /// The same with the cluster settings, of which the Core bridges, connectors and discovery groups are applied.
+    ClusteredConfiguration(Box<Clustered<Reloadable>>),
     /// The answer to [`HostCommand::Manage`](crate::effect::HostCommand::Manage).
     Managed(Ticket, Box<HostAnswer>),
     /// The state of the host, for management.

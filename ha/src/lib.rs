@@ -27,4 +27,4 @@ pub mod shared_store;
 pub mod status;
 
 pub use hind_model::ha::{cluster, connector, policy};
-pub use node::{Node, Seed, Settings};
+pub use node::{ClusteredSettings, Node, Seed, Settings};

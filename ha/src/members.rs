@@ -28,6 +28,8 @@ const MEMBER_BYTES_MAX: usize = 16 << 10;
 pub struct Members {
     nodes: BTreeMap<Arc<str>, Member>,
     reached: BTreeSet<Arc<str>>,
+    /// The scale-down group of each node whose latest update has named one.
+    groups: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 impl Members {
@@ -55,6 +57,7 @@ impl Members {
             }
             update.active.clone_from(&known.active);
         }
+        self.groups.remove(&update.node_id);
         self.nodes.insert(Arc::clone(&update.node_id), update);
         true
     }

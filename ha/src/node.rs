@@ -12,6 +12,7 @@ use hind_engine::work;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::OutgoingId;
+use hind_model::settings::Clustered;
 use hind_model::time::{Instant, Now};
 
 use crate::activation::{scale_down, stage::Stage};
@@ -27,6 +28,8 @@ use crate::replication::Replication;
 use crate::shared_store::Store;
 
 pub use hind_model::ha::NodeSettings as Settings;
+/// The node's settings with those of the cluster.
+pub type ClusteredSettings = Clustered<Settings>;
 
 /// The invariant behind each `expect` on `Node::identity`.
 pub(crate) const IDENTIFIED: &str = "a node has its identity before it replays its journal";
@@ -43,7 +46,7 @@ pub struct Seed(pub u128);
 /// *Invariants*: nothing is answered or delivered unless the [`Stage`] serves; the gate never opens past what is stored.
 #[derive(Debug)]
 pub struct Node {
-    pub(crate) settings: Settings,
+    pub(crate) settings: ClusteredSettings,
     pub(crate) seed: Seed,
     pub(crate) storage: Storage,
     pub(crate) engine: Engine,
@@ -81,8 +84,13 @@ pub(crate) enum Writer {
 }
 
 impl Node {
-    /// A node that has not started.
+    /// A node without bridges or cluster connections that has not started.
     pub fn new(settings: Settings, seed: Seed) -> Self {
+        Self::clustered(settings.into(), seed)
+    }
+
+    /// A node that has not started.
+    pub fn clustered(settings: ClusteredSettings, seed: Seed) -> Self {
         Self {
             storage: Storage::new(settings.journal.clone()),
             engine: Self::new_engine(&settings, seed),
@@ -116,9 +124,10 @@ impl Node {
         }
     }
 
-    pub(crate) fn new_engine(settings: &Settings, seed: Seed) -> Engine {
+    pub(crate) fn new_engine(settings: &ClusteredSettings, seed: Seed) -> Engine {
         let low = u64::try_from(seed.0 & u128::from(u64::MAX)).expect("masked to 64 bits");
-        Engine::new(settings.engine.clone(), low)
+        let (base, cluster) = (settings.engine.clone(), settings.cluster.clone());
+        Engine::clustered(Clustered { base, cluster }, low)
     }
 
     /// Runs a turn with one input.
@@ -194,6 +203,10 @@ impl Node {
             }
             Input::Member(member) => membership::on_member(self, member, now.monotonic, effects),
             Input::Join(user, connections) => membership::join(self, &user, &connections, effects),
+            Input::ClusteredConfiguration(anew) => {
+                self.engine.configure_cluster(anew.cluster);
+                self.step(now, Input::Configuration(Box::new(anew.base)), effects);
+            }
             Input::Query(request) => self.queries.waiting.push_back(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
@@ -303,23 +316,6 @@ impl Node {
     pub fn is_running_jobs(&self) -> bool {
         let replication = self.replication.as_ref();
         self.activation.serves() && !replication.is_some_and(Replication::is_frozen)
-    }
-
-    /// The last time at which another broker was known to serve this node id, while this one is passive.
-    pub fn served_elsewhere(&self) -> Option<Instant> {
-        match &self.store {
-            Some(store) => store.held_elsewhere(),
-            None => self.replication.as_ref()?.pair.served_elsewhere(),
-        }
-    }
-
-    /// Whether the node may serve in a moment, so that a client should wait here.
-    pub fn may_serve_soon(&self) -> bool {
-        match (&self.activation, &self.store, &self.replication) {
-            (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
-            (Stage::Standing, _, Some(replication)) => replication.pair.may_take_over(),
-            _ => true,
-        }
     }
 
     /// Bytes not yet handled or stored, here or by the replica: a host stops reading from clients while they are too many.

@@ -32,6 +32,11 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
                 store.set_failover_on_shutdown(fails_over);
             }
         }
+        NodeRequest::MeetInGroup(member, group) => {
+            membership::in_group(node, member, group, |node, member| {
+                membership::on_announcement(node, member, now.monotonic, effects)
+            });
+        }
         NodeRequest::Meet(member) => {
             membership::on_announcement(node, member, now.monotonic, effects)
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_engine::engine::summary::Summary;
 use hind_engine::management::facts::Backup;
 use hind_engine::storage::Position;
+use hind_model::time::Instant;
 
 use crate::activation::stage::Stage;
 use crate::node::Node;
@@ -59,6 +60,23 @@ pub struct PairStatus {
 }
 
 impl Node {
+    /// The last time at which another broker was known to serve this node id, while this one is passive.
+    pub fn served_elsewhere(&self) -> Option<Instant> {
+        match &self.store {
+            Some(store) => store.held_elsewhere(),
+            None => self.replication.as_ref()?.pair.served_elsewhere(),
+        }
+    }
+
+    /// Whether the node may serve in a moment, so that a client should wait here.
+    pub fn may_serve_soon(&self) -> bool {
+        match (&self.activation, &self.store, &self.replication) {
+            (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
+            (Stage::Standing, _, Some(replication)) => replication.pair.may_take_over(),
+            _ => true,
+        }
+    }
+
     /// The current status.
     pub fn status(&self) -> NodeStatus {
         let (phase, engine) = (self.phase(), self.engine.summary());

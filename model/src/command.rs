@@ -50,6 +50,8 @@ pub enum Command {
     Resource(SessionId, ResourceCommand, Ticket),
     /// Another node of the cluster announces its connectors.
     Meet(Member),
+    /// The same for a node that names its scale-down group.
+    MeetInGroup(Box<Member>, Arc<str>),
     /// Announce the connection or a consumer, or watch temporary destinations.
     Advisory(AdvisoryCommand),
     /// The machine of an outgoing connection reports to the node.

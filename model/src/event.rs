@@ -18,7 +18,7 @@ use crate::outgoing::Order;
 use crate::security::permissions::Permission;
 use crate::security::user::Identity;
 use crate::terminus::Resumed;
-use crate::topology::Topology;
+use crate::topology::{ScaleDownGroups, Topology};
 use crate::xa::XaError;
 
 /// A reply or a notification from the broker to a protocol connection.
@@ -63,6 +63,8 @@ pub enum Event {
     Outgoing(Box<Order>),
     /// The broker has handed its messages to this node. [`Event::Stopping`] follows; only members of the cluster are told.
     ScaledDown(Arc<str>),
+    /// The scale-down groups of the nodes in the next [`Event::Topology`]. It is not sent until some node has a group.
+    ScaleDownGroups(ScaleDownGroups),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }

@@ -137,6 +137,8 @@ pub enum Report {
     },
     /// A topology update from the other broker.
     Topology(Member),
+    /// The same from a membership link, about a node with a scale-down group.
+    TopologyInGroup(Member, Arc<str>),
     /// A notification about the other node's bindings, consumers or message groups, in the order of its sending.
     Notification(Properties),
     /// The other broker is stopping in order.

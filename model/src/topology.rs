@@ -2,6 +2,7 @@
 //! The topology: the active server and the backup of a node, and the other nodes of its cluster. Each protocol
 //! announces it to clients in its own form.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The addresses at which clients reach the brokers of one node id. A broker that has a peer or is in a cluster sends
@@ -20,8 +21,6 @@ pub struct Topology {
     pub is_here: bool,
     /// The other nodes of the cluster, ordered by node id.
     pub members: Arc<[Member]>,
-    /// The group within which this node scales down (`<scale-down>`'s `group-name`).
-    pub scale_down_group: Option<Arc<str>>,
 }
 
 /// Another node of the cluster, as its brokers announce it.
@@ -39,9 +38,10 @@ pub struct Member {
     pub connector: Option<Arc<str>>,
     /// This broker has a link to the node's active server.
     pub is_reached: bool,
-    /// The group within which the node scales down, and takes the messages of others.
-    pub scale_down_group: Option<Arc<str>>,
 }
+
+/// By node id, the group within which a node scales down and takes the messages of others (`<scale-down>`'s `group-name`).
+pub type ScaleDownGroups = Arc<BTreeMap<Arc<str>, Arc<str>>>;
 
 impl Topology {
     /// The sequence number of a broker's `change`th update in an epoch. A later epoch is higher, and within an epoch

@@ -23,7 +23,6 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::protocol::{self, Outbound};
 use parking_lot::Mutex;
@@ -341,9 +340,8 @@ impl Acceptor {
         origin: Origin,
         handshake: Option<Handshake>,
     ) -> Box<Connection> {
-        if let Some(topology) = self.context.turn.topology() {
+        for event in self.context.turn.topology_events() {
             // A machine writes nothing before its first input.
-            let event = Event::Topology(topology);
             machine.event(self.context.clock.now(), event, &mut Outbound::default());
         }
         let facts = ConnectionFacts {

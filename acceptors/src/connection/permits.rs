@@ -70,7 +70,10 @@ fn is_answered(command: &Command) -> bool {
         },
         Command::Send(_, send) => send.ticket.is_some(),
         Command::Upload(_, command) => matches!(command, UploadCommand::End { .. }),
-        Command::Meet(_) | Command::Outgoing(..) | Command::Download(..) => false,
+        Command::Meet(_)
+        | Command::MeetInGroup(..)
+        | Command::Outgoing(..)
+        | Command::Download(..) => false,
         Command::Consumer(_, command) => match command {
             ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_) => true,
             ConsumerCommand::Credit(_)

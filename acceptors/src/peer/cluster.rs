@@ -10,9 +10,11 @@ use hind_ha::input::Input;
 use hind_model::address::settings::Factor;
 use hind_model::topology::host_and_port;
 
-use crate::connector::dialer::Dialer;
 use crate::peer::discovery;
 use crate::runtime::turn::Turn;
+
+#[doc(hidden)]
+pub use crate::compat::cluster::*;
 
 /// The options of a `<cluster-connection>`. A node whose own settings have cluster connections follows those, and only `reach`
 /// and `announce` apply.
@@ -66,12 +68,6 @@ impl ClusterOptions {
         let all = std::iter::once(configured).chain(discovered);
         all.map(connection).collect()
     }
-}
-
-/// Gives a running broker a cluster connection. Its links use the dialer of the broker's options.
-pub fn start(options: &ClusterOptions, _dialer: Dialer, turn: &Arc<Turn>) {
-    let broadcasts = discovery::Broadcasts::default();
-    join(options, &broadcasts, &discovery::broadcast_name(), turn);
 }
 
 /// Starts the broadcasts under `name`, and passes the cluster connection to the node.

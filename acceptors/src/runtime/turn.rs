@@ -25,7 +25,7 @@ use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::management::{Answer, Caller, Fault, Query};
 use hind_model::time::{Instant, Now};
-use hind_model::topology::Topology;
+use hind_model::topology::{ScaleDownGroups, Topology};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::{Notify, watch};
@@ -58,6 +58,10 @@ pub trait NodeInterface: Send {
     /// Where this broker is reached (`host:port`), if it belongs to a pair.
     fn pair_address(&self) -> Option<Arc<str>> {
         None
+    }
+    /// The scale-down groups of the nodes in the latest topology.
+    fn scale_down_groups(&self) -> ScaleDownGroups {
+        ScaleDownGroups::default()
     }
     /// Bytes given to the disk and not yet stored.
     fn backlog(&self) -> u64;
@@ -94,6 +98,10 @@ impl NodeInterface for Node {
 
     fn pair_address(&self) -> Option<Arc<str>> {
         Node::pair_address(self).cloned()
+    }
+
+    fn scale_down_groups(&self) -> ScaleDownGroups {
+        Node::scale_down_groups(self)
     }
 
     fn backlog(&self) -> u64 {
@@ -176,6 +184,8 @@ pub struct Turn {
     pub(crate) pair_address: Option<Arc<str>>,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
+    /// `None` until some node has had a scale-down group.
+    scale_down_groups: Mutex<Option<ScaleDownGroups>>,
     /// A turn panicked: the node is not to be trusted any more.
     broken: AtomicBool,
 }
@@ -232,6 +242,7 @@ impl Turn {
             soon: AtomicBool::new(true),
             footprint: AtomicU64::new(0),
             topology: watch::Sender::default(),
+            scale_down_groups: Mutex::default(),
             broken: AtomicBool::new(false),
         }
     }
@@ -308,6 +319,14 @@ impl Turn {
     /// The current topology; `None` for a broker without a peer or cluster.
     pub fn topology(&self) -> Option<Arc<Topology>> {
         self.topology.borrow().clone()
+    }
+
+    /// The events that tell a connection the current topology.
+    pub(crate) fn topology_events(&self) -> impl Iterator<Item = Event> + use<> {
+        let groups = self.scale_down_groups.lock();
+        let topology = self.topology().map(Event::Topology);
+        let groups = groups.clone().map(Event::ScaleDownGroups);
+        groups.into_iter().chain(topology)
     }
 
     /// Subscribes to changes of [`Turn::topology`].
@@ -401,10 +420,8 @@ impl Turn {
                 Entry::Input(input) => input,
                 Entry::Join(id, mailbox, facts) => {
                     // The topology may have changed since the acceptor passed it to the connection.
-                    if let Some(topology) = self.topology() {
-                        locked
-                            .woken
-                            .extend(mailbox.put([Event::Topology(topology)]));
+                    if self.topology.borrow().is_some() {
+                        locked.woken.extend(mailbox.put(self.topology_events()));
                     }
                     locked.mailboxes.insert(id, mailbox);
                     locked.inputs.push(Input::Connected(id));
@@ -429,12 +446,16 @@ impl Turn {
             self.peers.push(&mut effects.peers);
         }
         if let Some(topology) = effects.topology.take() {
-            let topology = Arc::new(topology);
-            for mailbox in locked.mailboxes.values() {
-                let event = Event::Topology(Arc::clone(&topology));
-                locked.woken.extend(mailbox.put([event]));
+            let groups = locked.node.scale_down_groups();
+            let mut published = self.scale_down_groups.lock();
+            if published.is_some() || !groups.is_empty() {
+                *published = Some(groups);
             }
-            self.topology.send_replace(Some(topology));
+            self.topology.send_replace(Some(Arc::new(topology)));
+            drop(published);
+            for mailbox in locked.mailboxes.values() {
+                locked.woken.extend(mailbox.put(self.topology_events()));
+            }
         }
         deliver(&mut effects.events, &locked.mailboxes, &mut locked.woken);
         effects.events.shrink_to(EVENTS_KEPT);

@@ -166,7 +166,11 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     node.address = pairing::own_address(settings);
     node.engine.global_max_bytes = GlobalMaxSize::of(settings).bytes;
     node.engine.management.version = COMPATIBLE_WITH.into();
-    Ok(Box::new(Node::new(node, seed)))
+    let node = hind_ha::ClusteredSettings {
+        base: node,
+        cluster: settings.cluster_settings(),
+    };
+    Ok(Box::new(Node::clustered(node, seed)))
 }
 
 /// The options of the protocol machines of outgoing connections.
@@ -388,16 +392,13 @@ fn core(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
         .as_ref()
         .map(login_modules::cluster_credentials);
     options.reach = pairing::reach(settings).into();
-    options.embedding = Some(hind_amqp::embedding());
     options.connection_ttl_override = settings.periods.connection_ttl_override;
     options.transaction_timeout = settings.periods.transaction_timeout;
-    let options = Arc::new(options);
+    let (options, embedding) = (Arc::new(options), hind_amqp::embedding());
     Ok(Arc::new(move |opening: &Opening| {
-        Box::new(hind_core::Connection::new(
-            Arc::clone(&options),
-            Arc::clone(&opening.node_id),
-            opening.now,
-        ))
+        let node_id = Arc::clone(&opening.node_id);
+        let connection = hind_core::Connection::new(Arc::clone(&options), node_id, opening.now);
+        Box::new(connection.with_embedding(Arc::clone(&embedding)))
     }))
 }
 

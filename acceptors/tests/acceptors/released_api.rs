@@ -8,9 +8,12 @@
 )]
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_acceptors::assembly;
 use hind_acceptors::broker::{Broker, Ending};
+use hind_acceptors::cluster;
+use hind_acceptors::dialer::Dialer;
 use hind_acceptors::host::backlog::Backlog;
 use hind_acceptors::host::chores::{Chore, Chores};
 use hind_acceptors::host::clock::Clock;
@@ -21,6 +24,10 @@ use hind_acceptors::host::turn::{Brain, DiskPort, Turn};
 use hind_acceptors::options::{BrokerOptions, Input};
 use hind_acceptors::peer::Peers;
 use hind_config::Settings;
+use hind_ha::effect::Effects;
+use hind_model::time::{Instant, Now};
+use hind_model::topology::{Member, Topology};
+use tokio::io::AsyncReadExt;
 
 use crate::embedding::{BROKER_XML, send_and_receive};
 
@@ -64,6 +71,132 @@ async fn a_turn_built_with_the_old_constructor_reports_the_start_of_its_node() {
         effects.next().await,
         Chore::Notice(_) | Chore::Door(_)
     ));
+}
+
+/// A node that is active from its start, and does nothing else.
+struct Active;
+
+impl Brain for Active {
+    fn handle(&mut self, _: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects) {
+        if inputs.filter(|it| matches!(it, Input::Start)).count() > 0 {
+            effects.topology = Some(Topology {
+                node_id: "own".into(),
+                event: 1,
+                active: Some("own:1".into()),
+                backup: None,
+                is_here: true,
+                members: Arc::default(),
+            });
+        }
+    }
+
+    fn deadline(&self, _: Now) -> Option<Instant> {
+        None
+    }
+
+    fn backlog(&self) -> u64 {
+        0
+    }
+}
+
+#[tokio::test]
+async fn the_cluster_connection_of_a_turn_without_a_broker_dials_its_members() {
+    let member = tokio::net::TcpListener::bind("127.0.0.1:0")
+        .await
+        .expect("a port");
+    let turn = Arc::new(Turn::new(
+        Box::new(Active),
+        Clock::start(),
+        DiskPort::Volatile(parking_lot::Mutex::default()),
+        Arc::new(Chores::default()),
+        Arc::new(Backlog::new(u64::MAX)),
+        Arc::new(Peers::default()),
+    ));
+    let period = Duration::from_secs(30);
+    let options = cluster::ClusterOptions {
+        user: hind_ha::cluster::ClusterUser {
+            name: "member".to_owned(),
+            password: "secret".to_owned(),
+        },
+        dial: vec![member.local_addr().expect("bound").to_string()],
+        reach: Vec::new(),
+        direct_only: true,
+        announce: Vec::new(),
+        discover: None,
+        check_period: period,
+        connection_ttl: period,
+        retry: (period, period),
+    };
+    cluster::start(&options, Dialer::default(), &turn);
+    turn.submit(Input::Start);
+
+    let dialled = tokio::time::timeout(period, member.accept()).await;
+    let (mut link, _) = dialled.expect("in time").expect("a connection");
+    let mut handshake = [0; 7];
+    link.read_exact(&mut handshake).await.expect("a handshake");
+    assert_eq!(&handshake, b"ARTEMIS");
+}
+
+/// A struct literal names all fields, and so does a pattern without `..`.
+#[test]
+fn the_settings_and_the_topology_have_the_fields_of_the_first_release() {
+    let hind_engine::settings::Settings {
+        addresses,
+        diverts,
+        address_settings,
+        security_enabled: _,
+        security,
+        populate_validated_user: _,
+        reject_empty_validated_user: _,
+        max_queues: _,
+        wildcard: _,
+        uuid_namespace: _,
+        id_cache_size: _,
+        persist_id_cache: _,
+        max_redelivery_records: _,
+        expiry_scan_period: _,
+        address_queue_scan_period: _,
+        transaction_timeout: _,
+        sync_transactional: _,
+        sync_non_transactional: _,
+        sync_large_messages: _,
+        max_disk_usage: _,
+        min_disk_free: _,
+        global_max_bytes: _,
+        global_max_messages: _,
+        limits: _,
+        audit,
+        management,
+    } = settings().node().engine;
+    let reloadable = hind_engine::settings::reload::Reloadable {
+        addresses,
+        diverts,
+        address_settings,
+        security,
+        audit,
+        acceptors: management.acceptors,
+    };
+    assert_eq!(reloadable, settings().node().engine.into());
+
+    let member = Member {
+        node_id: "".into(),
+        event: 0,
+        active: None,
+        backup: None,
+        connector: None,
+        is_reached: false,
+    };
+    assert_eq!(member, Member::default());
+
+    let hind_core::Options {
+        anycast_prefixes: _,
+        multicast_prefixes: _,
+        connection_ttl_override: _,
+        transaction_timeout: _,
+        cluster_user: _,
+        reach: _,
+        frame_bytes_max: _,
+    } = hind_core::Options::default();
 }
 
 /// Every public item of version 0.1.0, at its path in that version.

@@ -203,6 +203,7 @@ impl ToyNode {
             | Input::Store(_)
             | Input::DiskSpace(_)
             | Input::Configuration(_)
+            | Input::ClusteredConfiguration(_)
             | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");

@@ -8,7 +8,8 @@ use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 use hind_model::ha::NodeSettings;
 use hind_model::settings::{
-    AddressDeployment, EngineSettings, JournalSettings, Limits, Matches, QueueDeployment,
+    AddressDeployment, ClusterSettings, EngineSettings, JournalSettings, Limits, Matches,
+    QueueDeployment,
 };
 
 use crate::broker::addresses::{Address, Queue};
@@ -31,6 +32,17 @@ impl Settings {
             store: None,
             address: None,
             policy: self.ha_policy.clone(),
+        }
+    }
+
+    /// The node's settings for bridges and cluster connections.
+    #[must_use]
+    pub fn cluster_settings(&self) -> ClusterSettings {
+        ClusterSettings {
+            user: self.cluster.user.clone(),
+            connections: self.cluster.connections.clone(),
+            broadcast_groups: self.cluster.broadcast_groups.clone(),
+            ..self.forwarding.clone()
         }
     }
 
@@ -57,12 +69,6 @@ impl Settings {
             reject_empty_validated_user: self.security.reject_empty_validated_user,
             max_queues: self.max_queues(),
             audit: self.audit,
-            cluster: hind_model::settings::ClusterSettings {
-                user: self.cluster.user.clone(),
-                connections: self.cluster.connections.clone(),
-                broadcast_groups: self.cluster.broadcast_groups.clone(),
-                ..self.forwarding.clone()
-            },
             wildcard: self.wildcards,
             uuid_namespace: self.uuid_namespace.as_deref().map(Into::into),
             id_cache_size: self.ids.id_cache_size,

@@ -34,7 +34,7 @@ fn load(core: &str, properties: &str, jgroups: &str) -> Loaded {
 }
 
 fn cluster(loaded: &Loaded) -> ClusterSettings {
-    loaded.settings.node().engine.cluster
+    loaded.settings.cluster_settings()
 }
 
 fn warnings(loaded: &Loaded) -> String {
@@ -197,7 +197,7 @@ fn bridges_are_reloaded() {
     let (before, after) = (load("", "", ""), load(&bridge(FAR), "", ""));
     let reload = before.settings.reload(&after.settings, true);
     assert_eq!(reload.waiting, Vec::<String>::new());
-    assert_eq!(reload.settings.node().engine.cluster.bridges.len(), 1);
+    assert_eq!(reload.settings.cluster_settings().bridges.len(), 1);
 }
 
 #[test]

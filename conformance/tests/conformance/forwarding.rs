@@ -97,12 +97,9 @@ struct Target {
 
 impl Target {
     fn new() -> Self {
-        let options = Options {
-            embedding: Some(hind_amqp::embedding()),
-            ..Options::default()
-        };
+        let connection = Connection::new(Arc::new(Options::default()), "b".into(), START);
         Self {
-            driver: Driver::new(Connection::new(Arc::new(options), "b".into(), START)),
+            driver: Driver::new(connection.with_embedding(hind_amqp::embedding())),
             upload: Vec::new(),
             received: Vec::new(),
         }

@@ -158,7 +158,9 @@ impl Bridges {
                 bridge.established(router, node_id, is_hind, turn);
                 self.reschedule();
             }
-            Report::Topology(member) => bridge.topology(member),
+            Report::Topology(member) | Report::TopologyInGroup(member, _) => {
+                bridge.topology(member)
+            }
             Report::Notification(properties) => {
                 if let Some((index, node)) = bridge.served_member() {
                     router.remote_notification(index, &node, &properties, turn);

@@ -95,7 +95,7 @@ impl Context {
             .get_mut(from)
             .and_then(|client| client.sessions.get_mut(&session));
         let session = session.ok_or(Refusal::Unknown("session"))?;
-        let result = session.check(&self.settings, permission, name);
+        let result = session.authorize(&self.settings, permission, name);
         if result.is_err() {
             let user = session.identity.user.clone();
             self.denials.add(&session.identity, permission, name);

@@ -28,7 +28,7 @@ use crate::gate::{Gate, Held};
 use crate::id_map::IdMap;
 use crate::session::Client;
 use crate::session::blocks::Blocks;
-use crate::settings::Settings;
+use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::Record;
@@ -48,7 +48,7 @@ const IDS_PER_MS: u64 = 1 << 11;
 /// The state that all subsystems share, and the only way to change its durable part: [`Context::commit`].
 #[derive(Debug)]
 pub(crate) struct Context {
-    pub settings: Arc<Settings>,
+    pub settings: Arc<ClusteredSettings>,
     /// The options of the built-in plugins.
     pub plugins: Plugins,
     pub state: State,
@@ -105,11 +105,11 @@ pub(crate) struct Dropped {
 }
 
 impl Context {
-    pub(crate) fn new(settings: Settings, seed: u64) -> Self {
+    pub(crate) fn new(settings: ClusteredSettings, seed: u64) -> Self {
         let settings = Arc::new(settings);
         Self {
             plugins: settings.management.plugins(),
-            state: State::new(settings.clone()),
+            state: State::clustered(settings.clone()),
             settings,
             gate: Gate::default(),
             clients: IdMap::default(),
@@ -164,7 +164,7 @@ impl Context {
     pub(crate) fn settings_for(&self, address: &str) -> Arc<AddressSettings> {
         match self.state.addresses.named(address) {
             Some(address) => address.settings.clone(),
-            None => State::settings_of(&self.settings, address),
+            None => State::merged_settings_of(&self.settings, address),
         }
     }
 

@@ -3,12 +3,19 @@
 
 use std::sync::Arc;
 
+use hind_model::settings::ClusterSettings;
+
 use super::Engine;
 use crate::notice::Notice;
 use crate::settings::reload::Reloadable;
 use crate::turn::Turn;
 
 impl Engine {
+    /// Takes the Core bridges, connectors and discovery groups for the next [`Engine::configure`] or [`Engine::reconfigure`].
+    pub fn configure_cluster(&mut self, anew: ClusterSettings) {
+        self.router.cx.state.configure_cluster(anew);
+    }
+
     /// Stores a new configuration for when the node becomes active. Creates and deletes nothing.
     pub fn configure(&mut self, anew: Reloadable) {
         self.router.cx.state.configure(anew);

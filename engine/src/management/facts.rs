@@ -81,6 +81,8 @@ pub enum NodeRequest {
     FailOver,
     /// Add a node that has announced itself to the cluster topology.
     Meet(Member),
+    /// The same for a node that names its scale-down group.
+    MeetInGroup(Member, Arc<str>),
     /// Watch the discovery groups among [`Engine::bridge_peers`](crate::engine::Engine::bridge_peers), which have changed.
     Discover,
     /// Make or end a connection to another broker.

@@ -116,7 +116,7 @@ impl Router {
             ));
         }
         self.check_new_binding(name)?;
-        let settings = State::settings_of(&self.cx.settings, name);
+        let settings = State::merged_settings_of(&self.cx.settings, name);
         if !settings.auto_create_addresses {
             return Err(Refusal::AddressMissing(name.clone()));
         }

@@ -119,7 +119,7 @@ impl Router {
         turn: &mut Turn<'_>,
     ) -> Result<(AddressId, RoutingType), Refusal> {
         self.check_new_binding(name)?;
-        let settings = State::settings_of(&self.cx.settings, name);
+        let settings = State::merged_settings_of(&self.cx.settings, name);
         if settings.auto_create_addresses {
             self.cx
                 .authorize(from, session, Permission::CreateAddress, name)?;

@@ -158,7 +158,8 @@ impl Router {
             routing.extend(deployment.queues.iter().map(|queue| queue.routing));
             if routing.is_empty() {
                 routing.push(
-                    State::settings_of(&settings, &deployment.name).default_address_routing_type,
+                    State::merged_settings_of(&settings, &deployment.name)
+                        .default_address_routing_type,
                 );
             }
             let address = self.ensure_address(None, &deployment.name, &routing, false, turn);

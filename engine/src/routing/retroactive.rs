@@ -129,7 +129,7 @@ impl Router {
                 id
             }
             None => {
-                let settings = State::settings_of(&self.cx.settings, name);
+                let settings = State::merged_settings_of(&self.cx.settings, name);
                 let new = NewQueue {
                     name: name.clone(),
                     address,

@@ -24,7 +24,7 @@ use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
 use hind_model::time::Instant;
 
-use crate::settings::Settings;
+use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Position;
 use bridge_id_cache::Stream;
 use facts::ConnectionFacts;
@@ -150,11 +150,24 @@ impl Session {
     ///
     /// # Errors
     /// No role of the user has the permission there.
-    pub fn check(
+    pub fn authorize(
+        &mut self,
+        settings: &ClusteredSettings,
+        permission: Permission,
+        name: &Arc<str>,
+    ) -> Result<(), Refusal> {
+        self.authorize_unless(settings, permission, name, || {
+            is_reserved(settings, permission, name)
+        })
+    }
+
+    /// `is_reserved` tells whether only cluster members have the permission.
+    pub(crate) fn authorize_unless(
         &mut self,
         settings: &Settings,
         permission: Permission,
         name: &Arc<str>,
+        is_reserved: impl FnOnce() -> bool,
     ) -> Result<(), Refusal> {
         if !settings.security_enabled || self.trusted {
             return Ok(());
@@ -167,7 +180,7 @@ impl Session {
             return Ok(());
         }
         let (address, queue) = split_fqqn(name);
-        if !is_reserved(settings, permission, name)
+        if !is_reserved()
             && permissions_on(settings, name)
                 .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))
         {
@@ -185,7 +198,7 @@ impl Session {
     /// Checks a permission on a name that is no FQQN, whatever it contains.
     pub(crate) fn check_address(
         &self,
-        settings: &Settings,
+        settings: &ClusteredSettings,
         permission: Permission,
         address: &str,
     ) -> Result<(), Refusal> {

@@ -6,12 +6,16 @@ use hind_model::message::Message;
 use hind_model::security::permissions::Permission;
 use hind_model::uuid::Uuid;
 
-use crate::settings::Settings;
+use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 
 /// Whether the permission on an address or FQQN concerns a store-and-forward queue, or a queue from which a member reads
 /// notifications. Browsing changes nothing, and is left to the security settings.
-pub(crate) fn is_reserved(settings: &Settings, permission: Permission, name: &str) -> bool {
+pub(crate) fn is_reserved(
+    settings: &ClusteredSettings,
+    permission: Permission,
+    name: &str,
+) -> bool {
     if settings.cluster.connections.is_empty() || permission == Permission::Browse {
         return false;
     }
@@ -25,7 +29,7 @@ pub(crate) fn is_reserved(settings: &Settings, permission: Permission, name: &st
 }
 
 /// Whether other nodes would take a message for a notification of this broker.
-pub(crate) fn poses_as_notification(settings: &Settings, message: &Message) -> bool {
+pub(crate) fn poses_as_notification(settings: &ClusteredSettings, message: &Message) -> bool {
     let is_of_broker =
         |name: &[u8]| name == b"_AMQ_NotifType" || name.starts_with(b"_AMQ_RESET_QUEUE_DATA");
     !settings.cluster.connections.is_empty()

@@ -3,7 +3,7 @@
 
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::security::permissions::Permissions;
-use hind_model::settings::{AcceptorFacts, ClusterSettings, DivertDeployment, Matches};
+use hind_model::settings::{AcceptorFacts, DivertDeployment, Matches};
 
 use super::{AddressDeployment, Settings};
 use crate::audit::Audit;
@@ -23,8 +23,6 @@ pub struct Reloadable {
     pub audit: Audit,
     /// What management shows of the acceptors.
     pub acceptors: Vec<AcceptorFacts>,
-    /// Of these, only the Core bridges, the connectors and the discovery groups are applied.
-    pub cluster: ClusterSettings,
 }
 
 impl From<Settings> for Reloadable {
@@ -36,7 +34,6 @@ impl From<Settings> for Reloadable {
             security: settings.security,
             audit: settings.audit,
             acceptors: settings.management.acceptors,
-            cluster: settings.cluster,
         }
     }
 }
@@ -49,8 +46,5 @@ impl Reloadable {
         settings.security = self.security;
         settings.audit = self.audit;
         settings.management.acceptors = self.acceptors;
-        settings.cluster.bridges = self.cluster.bridges;
-        settings.cluster.connectors = self.cluster.connectors;
-        settings.cluster.discovery_groups = self.cluster.discovery_groups;
     }
 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use hind_model::address::settings::{AddressFullPolicy, AddressSettings, DeletionPolicy};
 
-use super::Settings;
+use super::ClusteredSettings;
 
 /// What follows `internal-naming-prefix` in their names.
 pub(crate) const INFIX: &str = "sf.";
 
 /// Whether this is the name of a store-and-forward queue, or of its address.
-pub(crate) fn is_store_and_forward(settings: &Settings, name: &str) -> bool {
+pub(crate) fn is_store_and_forward(settings: &ClusteredSettings, name: &str) -> bool {
     let rest = name.strip_prefix(&*settings.cluster.internal_prefix);
     rest.is_some_and(|rest| rest.starts_with(INFIX))
 }

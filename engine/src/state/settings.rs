@@ -6,13 +6,14 @@ use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{AddressId, SettingId};
+use hind_model::settings::ClusterSettings;
 use hind_model::settings::matches::MatchSet;
 
 use super::State;
 use super::cluster_entries::Entry;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
-use crate::settings::{Settings, address_json, security_json};
+use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
 use crate::storage::Liveness;
 use crate::storage::record::{Key, SettingKind, SettingRecord};
 
@@ -27,9 +28,9 @@ impl MergedSettings {
     const ENTRIES_MAX: usize = 16_384;
 
     /// The settings of an address. `settings` must be the same in every call.
-    pub fn of(&mut self, settings: &Settings, address: &str) -> Arc<AddressSettings> {
+    pub fn of(&mut self, settings: &ClusteredSettings, address: &str) -> Arc<AddressSettings> {
         if is_store_and_forward(settings, address) {
-            return State::settings_of(settings, address);
+            return State::merged_settings_of(settings, address);
         }
         if self.by_matches.len() >= Self::ENTRIES_MAX {
             self.by_matches.clear();
@@ -38,7 +39,7 @@ impl MergedSettings {
         let merged = self
             .by_matches
             .entry(settings.address_settings.set_of(&name));
-        Arc::clone(merged.or_insert_with(|| State::settings_of(settings, address)))
+        Arc::clone(merged.or_insert_with(|| State::merged_settings_of(settings, address)))
     }
 }
 
@@ -64,7 +65,7 @@ impl State {
     /// Overrides the setting of a match; `None` restores the configured one, if there is one.
     fn put_override(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
-            Arc::make_mut(&mut self.settings),
+            &mut Arc::make_mut(&mut self.settings).base,
             &self.configured,
             kind,
             pattern,
@@ -77,7 +78,7 @@ impl State {
 
     /// Applies all run-time settings over the configuration. The caller then merges each address's settings again.
     pub(super) fn apply_overrides(&mut self) {
-        let settings = Arc::make_mut(&mut self.settings);
+        let settings = &mut Arc::make_mut(&mut self.settings).base;
         for record in self.made.0.values() {
             override_setting(
                 settings,
@@ -125,9 +126,17 @@ impl State {
         }
     }
 
+    /// Takes the reloadable cluster settings for the next [`State::configure`].
+    pub(crate) fn configure_cluster(&mut self, reloaded: ClusterSettings) {
+        let cluster = &mut Arc::make_mut(&mut self.configured).cluster;
+        cluster.bridges = reloaded.bridges;
+        cluster.connectors = reloaded.connectors;
+        cluster.discovery_groups = reloaded.discovery_groups;
+    }
+
     /// Applies a reloaded configuration. Run-time settings still override those of the same match.
     pub(crate) fn configure(&mut self, reloaded: Reloadable) {
-        reloaded.apply_to(Arc::make_mut(&mut self.configured));
+        reloaded.apply_to(&mut Arc::make_mut(&mut self.configured).base);
         self.settings = Arc::clone(&self.configured);
         self.apply_overrides();
         self.invalidate_address_settings();

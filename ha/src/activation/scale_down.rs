@@ -59,7 +59,7 @@ pub(crate) fn ended(node: &mut Node, end: ScaleDownEnd, now: Now, effects: &mut 
 }
 
 fn scales_down_on(node: &Node, trigger: ScaleDownTrigger) -> bool {
-    let settings = node.settings.engine.cluster.scale_down.as_ref();
+    let settings = node.settings.cluster.scale_down.as_ref();
     settings.is_some_and(|it| it.trigger == trigger)
 }
 

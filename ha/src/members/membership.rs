@@ -9,7 +9,7 @@ use hind_model::ha::policy::{Arbiter, HaPolicy};
 use hind_model::outgoing::{OutgoingId, Report};
 use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
-use hind_model::topology::{Member, Topology};
+use hind_model::topology::{Member, ScaleDownGroups, Topology};
 
 use super::links::{Links, Remote};
 use super::plan::Plan;
@@ -17,7 +17,7 @@ use super::search::{Search, searches};
 use super::{ClusterEvent, Members, has_left};
 use crate::activation::stage::Stage;
 use crate::effect::{Effects, HostCommand};
-use crate::node::{Node, Settings};
+use crate::node::{ClusteredSettings, Node};
 
 /// The members that a node knows, and its links to them.
 #[derive(Debug, Default)]
@@ -31,9 +31,9 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    pub fn new(settings: &Settings) -> Self {
+    pub fn new(settings: &ClusteredSettings) -> Self {
         let mut membership = Self::default();
-        let cluster = &settings.engine.cluster;
+        let cluster = &settings.cluster;
         if let Some(user) = &cluster.user {
             membership.join(user, &cluster.connections, &settings.policy);
         }
@@ -151,6 +151,38 @@ pub(crate) fn on_announcement(
     on_member(node, member, now, effects);
 }
 
+/// Applies an update about a node with a scale-down group. The group counts only if `apply` accepts the update.
+pub(crate) fn in_group(
+    node: &mut Node,
+    member: Member,
+    group: Arc<str>,
+    apply: impl FnOnce(&mut Node, Member),
+) {
+    let id = Arc::clone(&member.node_id);
+    let before = node.membership.members.get(&id).map(|it| it.event);
+    apply(node, member);
+    let members = &mut node.membership.members;
+    if members
+        .get(&id)
+        .is_some_and(|it| Some(it.event) != before && !has_left(it))
+    {
+        members.groups.insert(id, group);
+    }
+}
+
+impl Node {
+    /// The scale-down groups of this node and the other members. They change only with the topology.
+    pub fn scale_down_groups(&self) -> ScaleDownGroups {
+        let mut groups = self.membership.members.groups.clone();
+        let scale_down = self.settings.cluster.scale_down.as_ref();
+        let own = scale_down.and_then(|it| it.group_name.clone());
+        if let (Some(group), Some(identity)) = (own, &self.identity) {
+            groups.insert(identity.node_id.to_string().into(), group);
+        }
+        Arc::new(groups)
+    }
+}
+
 /// The host reports that a link of its own to a broker of the cluster has opened or closed.
 pub(crate) fn on_reachability(
     node: &mut Node,
@@ -185,6 +217,9 @@ fn on_link_report(
             Some(sender) if sender == member.node_id => on_announcement(node, member, now, effects),
             _ => on_member(node, member, now, effects),
         },
+        Report::TopologyInGroup(member, group) => in_group(node, member, group, |node, member| {
+            on_link_report(node, number, Report::Topology(member), now, effects);
+        }),
         Report::Leaving { .. } if remote.is_none() => {
             let Membership { members, links, .. } = &mut node.membership;
             links.redirected(number, &members.present(), now, effects);
@@ -253,7 +288,7 @@ pub(crate) fn advance_links(node: &mut Node, now: Instant, effects: &mut Effects
 
 /// Asks the host to watch the discovery groups that are in use, if they have changed.
 pub(crate) fn update_searches(node: &mut Node, effects: &mut Effects) {
-    let cluster = &node.settings.engine.cluster;
+    let cluster = &node.settings.cluster;
     // The engine has bridges only once it serves, and then knows those of a reload too.
     let bridges = cluster.bridges.iter().filter(|_| !node.activation.serves());
     let bridges = bridges.map(|it| &it.peers);
@@ -310,8 +345,6 @@ pub(crate) fn publish_topology(node: &mut Node, effects: &mut Effects) {
         ..member.clone()
     });
     topology.members = present.collect();
-    let scale_down = node.settings.engine.cluster.scale_down.as_ref();
-    topology.scale_down_group = scale_down.and_then(|it| it.group_name.clone());
     links.reconsider();
     node.engine.set_topology(topology);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The settings by which messages move between brokers: bridges, cluster connections, message groups and scale-down.
 
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +10,40 @@ use crate::ha::cluster::{BroadcastGroup, ClusterConnection, ClusterUser, Peers};
 use crate::ha::connector::Connector;
 use crate::outgoing::{Retry, Timeouts};
 use crate::security::user::Credentials;
+
+/// Settings of the node or the engine, to which it dereferences, together with those of the cluster.
+///
+/// Programs may build the former with struct literals, so they cannot gain a field.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct Clustered<T> {
+    /// The other settings.
+    pub base: T,
+    /// Bridges and cluster connections.
+    pub cluster: ClusterSettings,
+}
+
+impl<T> From<T> for Clustered<T> {
+    /// Without bridges or cluster connections.
+    fn from(base: T) -> Self {
+        let cluster = ClusterSettings::default();
+        Self { base, cluster }
+    }
+}
+
+impl<T> Deref for Clustered<T> {
+    type Target = T;
+
+    #[inline]
+    fn deref(&self) -> &T {
+        &self.base
+    }
+}
+
+impl<T> DerefMut for Clustered<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.base
+    }
+}
 
 /// The engine's part of the cluster settings.
 #[derive(Clone, PartialEq, Eq, Debug)]

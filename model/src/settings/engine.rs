@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{AddressDeployment, Audit, BrokerFacts, ClusterSettings, DivertDeployment, Matches};
+use super::{AddressDeployment, Audit, BrokerFacts, DivertDeployment, Matches};
 use crate::address::name::WildcardSyntax;
 use crate::address::settings::AddressSettingsOverrides;
 use crate::security::permissions::Permissions;
@@ -66,8 +66,6 @@ pub struct EngineSettings {
     pub audit: Audit,
     /// The configuration that management needs or reports.
     pub management: BrokerFacts,
-    /// Bridges and cluster connections.
-    pub cluster: ClusterSettings,
 }
 
 impl Default for EngineSettings {
@@ -100,7 +98,6 @@ impl Default for EngineSettings {
             limits: Limits::default(),
             audit: Audit::default(),
             management: BrokerFacts::default(),
-            cluster: ClusterSettings::default(),
         }
     }
 }

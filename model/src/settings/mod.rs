@@ -15,7 +15,7 @@ mod uuid_namespace;
 
 pub use audit::{Audit, AuditLogger};
 pub use cluster::{
-    BridgeDeployment, ClusterSettings, GroupingHandler, ScaleDown, ScaleDownTrigger,
+    BridgeDeployment, ClusterSettings, Clustered, GroupingHandler, ScaleDown, ScaleDownTrigger,
 };
 pub use deployment::{
     ADD_HEADERS, AddressDeployment, DivertDeployment, DivertRouting, QueueDeployment,

@@ -25,6 +25,15 @@ pub type Reach<'a> = &'a [(String, String)];
 
 /// The NODE_ANNOUNCE of this node; `None`: it has no active broker.
 pub fn announcement(topology: &Topology, reach: Reach<'_>) -> Option<Packet> {
+    announcement_in_group(topology, None, reach)
+}
+
+/// The same for a node that may have a scale-down group.
+pub(crate) fn announcement_in_group(
+    topology: &Topology,
+    group: Option<&str>,
+    reach: Reach<'_>,
+) -> Option<Packet> {
     let connector =
         |address: &Option<Arc<str>>| connector(address.as_ref()?, reach, Version::NEWEST);
     Some(Packet::NodeAnnounce(Box::new(NodeAnnounce {
@@ -34,7 +43,7 @@ pub fn announcement(topology: &Topology, reach: Reach<'_>) -> Option<Packet> {
         current_event_id: topology.event,
         connector: Some(connector(&topology.active)?),
         backup_connector: connector(&topology.backup),
-        scale_down_group_name: topology.scale_down_group.as_deref().map(str::to_owned),
+        scale_down_group_name: group.map(str::to_owned),
     })))
 }
 
@@ -56,7 +65,6 @@ pub fn node_from_announce(update: NodeAnnounce) -> Node {
         backup,
         connector: connector.map(connector_text),
         is_reached: false,
-        scale_down_group: update.scale_down_group_name.map(Into::into),
     }
 }
 
@@ -70,8 +78,13 @@ pub fn node_from_topology(update: ClusterTopology) -> Node {
         connector: member.and_then(|member| member.primary.as_ref().map(connector_text)),
         node_id: update.node_id.into(),
         is_reached: false,
-        scale_down_group: update.scale_down_group_name.0.flatten().map(Into::into),
     }
+}
+
+/// The scale-down group that a CLUSTER_TOPOLOGY names.
+pub(crate) fn scale_down_group(update: &ClusterTopology) -> Option<Arc<str>> {
+    let group = update.scale_down_group_name.0.as_ref()?;
+    group.as_deref().map(Into::into)
 }
 
 /// This broker's own node.
@@ -81,15 +94,27 @@ pub(crate) fn own_node(topology: &Topology) -> Node {
         event: topology.event,
         active: topology.active.clone(),
         backup: topology.backup.clone(),
-        scale_down_group: topology.scale_down_group.clone(),
         ..Node::default()
     }
 }
 
 /// The CLUSTER_TOPOLOGY for a node: its active broker and its backup, or that it has left. `last` completes the initial
 /// topology, which clients wait for.
-pub(crate) fn member(node: &Node, last: bool, reach: Reach<'_>, version: Version) -> Packet {
-    in_form(node, last, reach, version, version.topology_form(true))
+pub(crate) fn member(
+    node: &Node,
+    group: Option<&str>,
+    last: bool,
+    reach: Reach<'_>,
+    version: Version,
+) -> Packet {
+    in_form(
+        node,
+        group,
+        last,
+        reach,
+        version,
+        version.topology_form(true),
+    )
 }
 
 /// The whole topology of a standalone broker. It names no connector, so the client uses the one that it connected with.
@@ -99,10 +124,24 @@ pub(crate) fn standalone(node_id: &Arc<str>, now: Now, version: Version) -> Pack
         event: i64::try_from(now.wall).unwrap_or(i64::MAX),
         ..Node::default()
     };
-    in_form(&node, true, &[], version, version.topology_form(false))
+    in_form(
+        &node,
+        None,
+        true,
+        &[],
+        version,
+        version.topology_form(false),
+    )
 }
 
-fn in_form(node: &Node, last: bool, reach: Reach<'_>, version: Version, form: u8) -> Packet {
+fn in_form(
+    node: &Node,
+    group: Option<&str>,
+    last: bool,
+    reach: Reach<'_>,
+    version: Version,
+    form: u8,
+) -> Packet {
     let connector = |address: &Option<Arc<str>>| connector(address.as_ref()?, reach, version);
     let is_there = node.active.is_some() || node.backup.is_some();
     let topology = ClusterTopology {
@@ -114,7 +153,7 @@ fn in_form(node: &Node, last: bool, reach: Reach<'_>, version: Version, form: u8
             last,
         }),
         backup_group_name: Form(Some(None)),
-        scale_down_group_name: Form(Some(node.scale_down_group.as_deref().map(str::to_owned))),
+        scale_down_group_name: Form(Some(group.map(str::to_owned))),
         server_version: Form(Some(Version::NEWEST.number())),
     };
     Packet::ClusterTopology(Box::new(topology.in_form(form)))

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
-use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
 use hind_model::time::{Instant, Now};
-use hind_model::topology::Topology;
+use hind_model::topology::{ScaleDownGroups, Topology};
 
 use crate::blocked::Blocked;
 use crate::closing::Closing;
@@ -45,9 +45,11 @@ pub(crate) const GUEST_FRAME_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub struct Connection {
     pub(crate) options: Arc<Options>,
+    embedding: Option<Arc<dyn Embedding>>,
     pub(crate) node_id: Arc<str>,
     /// `None`: the broker is standalone.
     pub(crate) topology: Option<Arc<Topology>>,
+    pub(crate) scale_down_groups: Option<ScaleDownGroups>,
     /// Which part of the topology the client is sent.
     pub(crate) subscription: Subscription,
     /// The peer has authenticated as a cluster member.
@@ -85,7 +87,9 @@ impl Connection {
             ttl: ConnectionTtl::new(now, options.connection_ttl_override),
             options,
             node_id,
+            embedding: None,
             topology: None,
+            scale_down_groups: None,
             subscription: Subscription::None,
             is_member: false,
             dialect: None,
@@ -105,6 +109,13 @@ impl Connection {
         }
     }
 
+    /// Sets the decoder of the AMQP messages that bridges forward. Without one they are refused.
+    #[must_use]
+    pub fn with_embedding(mut self, embedding: Arc<dyn Embedding>) -> Self {
+        self.embedding = Some(embedding);
+        self
+    }
+
     /// Splits the connection into the context for a session's handlers and the sessions.
     pub(crate) fn cx<'a>(
         &'a mut self,
@@ -112,6 +123,7 @@ impl Connection {
     ) -> (Context<'a>, &'a mut BTreeMap<u32, Session>) {
         let cx = Context {
             options: &self.options,
+            embedding: self.embedding.as_deref(),
             dialect: self.dialect.unwrap_or(Dialect::Artemis),
             version: self.version,
             now: self.read_at,
@@ -299,6 +311,7 @@ impl Connection {
             | Event::Temporary(_)
             | Event::Concluded(_)
             | Event::Outgoing(_) => {}
+            Event::ScaleDownGroups(groups) => self.scale_down_groups = Some(groups),
             Event::ScaledDown(target) => self.scaled_down_to = Some(target),
             Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {

@@ -4,7 +4,7 @@
 use bytes::BytesMut;
 use hind_model::command::Command;
 use hind_model::id::Ticket;
-use hind_model::protocol::{Close, Outbound, Segments};
+use hind_model::protocol::{Close, Embedding, Outbound, Segments};
 use hind_model::time::Now;
 
 use crate::channel::{Channel, SentFrame, is_confirmable};
@@ -20,6 +20,7 @@ const RESEND_CACHE_MAX: usize = 256 * 1024 * 1024;
 /// The connection's state and output buffers, as a session's handler needs them.
 pub(crate) struct Context<'a> {
     pub options: &'a Options,
+    pub embedding: Option<&'a dyn Embedding>,
     pub dialect: Dialect,
     pub version: Version,
     /// The time of the last input.

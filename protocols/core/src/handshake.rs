@@ -113,8 +113,12 @@ impl Connection {
                 send_packet(&reply, channel::CLUSTER, self.version, out);
             }
             Packet::NodeAnnounce(announced) if self.is_member => {
+                let group = announced.scale_down_group_name.as_deref().map(Into::into);
                 let node = cluster::node_from_announce(*announced);
-                out.commands.push(Command::Meet(node));
+                out.commands.push(match group {
+                    Some(group) => Command::MeetInGroup(Box::new(node), group),
+                    None => Command::Meet(node),
+                });
             }
             Packet::BackupRegistration(_) => {
                 /// Makes the backup look for another primary. Without a response it would wait forever.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::protocol::Embedding;
 use hind_model::protocol::options::{self, BadOption, prefixes};
 use hind_model::security::user::Credentials;
 
@@ -27,8 +26,6 @@ pub struct Options {
     pub reach: Arc<[(String, String)]>,
     /// The maximum frame size, in bytes. A frame is held in memory; clients send large messages in parts. Set by the host.
     pub frame_bytes_max: usize,
-    /// Decodes the AMQP messages that bridges forward; `None`: they are refused. Set by the host.
-    pub embedding: Option<Arc<dyn Embedding>>,
 }
 
 impl Default for Options {
@@ -42,7 +39,6 @@ impl Default for Options {
             cluster_user: None,
             reach: Arc::default(),
             frame_bytes_max: 100 * 1024 * 1024,
-            embedding: None,
         }
     }
 }

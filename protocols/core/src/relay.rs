@@ -227,7 +227,7 @@ impl RelayHandshake {
                 backup: backup.cloned(),
                 ..Member::default()
             };
-            let packet = cluster::member(&member, false, &self.active.reach, version);
+            let packet = cluster::member(&member, None, false, &self.active.reach, version);
             packet.encode(channel::CONTROL, version, &mut self.to_client);
         }
     }

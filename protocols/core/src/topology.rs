@@ -44,21 +44,9 @@ impl Connection {
             return send_control(&standalone, self.version, out);
         };
         let others = self.subscription.shown(&topology.members);
-        let own = cluster::member(
-            &cluster::own_node(topology),
-            others.is_empty(),
-            &self.options.reach,
-            self.version,
-        );
-        send_control(&own, self.version, out);
+        self.send_node(&cluster::own_node(topology), others.is_empty(), out);
         for (number, other) in (1..).zip(&others) {
-            let other = cluster::member(
-                other,
-                number == others.len(),
-                &self.options.reach,
-                self.version,
-            );
-            send_control(&other, self.version, out);
+            self.send_node(other, number == others.len(), out);
         }
     }
 
@@ -71,20 +59,20 @@ impl Connection {
         let is_newer = known.is_none_or(|known| known.event < topology.event);
         self.node_id = Arc::clone(&topology.node_id);
         if is_newer && self.subscription != Subscription::None && topology.active.is_some() {
-            let update = cluster::member(
-                &cluster::own_node(&topology),
-                false,
-                &self.options.reach,
-                self.version,
-            );
-            send_control(&update, self.version, out);
+            self.send_node(&cluster::own_node(&topology), false, out);
         }
         let before = self.subscription.shown(known.map_or(&[], |it| &it.members));
         for update in cluster::changes(&before, &self.subscription.shown(&topology.members)) {
-            let update = cluster::member(&update, false, &self.options.reach, self.version);
-            send_control(&update, self.version, out);
+            self.send_node(&update, false, out);
         }
         self.topology = Some(topology);
+    }
+
+    fn send_node(&self, node: &Member, last: bool, out: &mut Outbound) {
+        let groups = self.scale_down_groups.as_ref();
+        let group = groups.and_then(|it| it.get(&node.node_id)).map(|it| &**it);
+        let update = cluster::member(node, group, last, &self.options.reach, self.version);
+        send_control(&update, self.version, out);
     }
 
     /// Whether this broker is passive.

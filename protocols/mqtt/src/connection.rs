@@ -294,6 +294,7 @@ impl Connection {
             | Event::Temporary(_)
             | Event::Concluded(_)
             | Event::ScaledDown(_)
+            | Event::ScaleDownGroups(_)
             | Event::Outgoing(_) => {}
         }
     }

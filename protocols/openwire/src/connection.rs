@@ -396,7 +396,7 @@ impl Connection {
             }
             (Event::Blocked(block), _) => self.set_block(now, Some(block), out),
             (Event::Unblocked, _) => self.set_block(now, None, out),
-            (Event::Outgoing(_) | Event::ScaledDown(_), _) => {}
+            (Event::Outgoing(_) | Event::ScaledDown(_) | Event::ScaleDownGroups(_), _) => {}
             (Event::Temporary(changes), (_, mut cx)) => {
                 cx.advise(|it, commands| it.changed(&changes, commands));
             }

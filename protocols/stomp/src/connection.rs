@@ -333,6 +333,7 @@ impl Connection {
             | Event::Temporary(_)
             | Event::Concluded(_)
             | Event::ScaledDown(_)
+            | Event::ScaleDownGroups(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),

@@ -45,7 +45,10 @@ impl LiveConfiguration {
 
 /// The node's input for changed settings.
 fn configuration_input(settings: &Settings) -> Input {
-    Input::Configuration(Box::new(settings.node().engine.into()))
+    Input::ClusteredConfiguration(Box::new(hind_model::settings::Clustered {
+        base: settings.node().engine.into(),
+        cluster: settings.cluster_settings(),
+    }))
 }
 
 pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -14,7 +14,7 @@ use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
 use hind_ha::pair::HaEvent;
 use hind_ha::peer::PeerRequest;
-use hind_ha::{Node, Seed, Settings};
+use hind_ha::{ClusteredSettings, Node, Seed};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{Dial, OutgoingId};
@@ -72,9 +72,14 @@ pub(super) struct Process {
 }
 
 impl Process {
-    pub fn new(settings: Settings, seed: Seed, work_budget: u64, planted: Option<Planted>) -> Self {
+    pub fn new(
+        settings: ClusteredSettings,
+        seed: Seed,
+        work_budget: u64,
+        planted: Option<Planted>,
+    ) -> Self {
         Self {
-            node: Node::new(settings, seed).with_work_budget(work_budget),
+            node: Node::clustered(settings, seed).with_work_budget(work_budget),
             work_budget,
             core: Arc::new(settings::core()),
             topology: None,

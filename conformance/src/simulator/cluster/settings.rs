@@ -16,7 +16,7 @@ use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::settings::{
-    AddressDeployment, BridgeDeployment, ClusterSettings, DivertRouting, EngineSettings,
+    AddressDeployment, BridgeDeployment, ClusterSettings, Clustered, DivertRouting, EngineSettings,
     GroupingHandler, JournalSettings, Matches, QueueDeployment, ScaleDown, ScaleDownTrigger,
 };
 
@@ -40,12 +40,11 @@ const RETRY: Retry = Retry {
 };
 
 /// The settings of one broker.
-pub(super) fn node(layout: &Layout, broker: Broker) -> NodeSettings {
+pub(super) fn node(layout: &Layout, broker: Broker) -> Clustered<NodeSettings> {
     let is_pair = layout.pairs[broker.node];
     let mut engine = EngineSettings {
         security_enabled: true,
         security: security(),
-        cluster: cluster(layout, broker),
         ..EngineSettings::default()
     };
     let mut journal = JournalSettings::default();
@@ -56,13 +55,15 @@ pub(super) fn node(layout: &Layout, broker: Broker) -> NodeSettings {
         engine.address_queue_scan_period = Some(Duration::from_millis(300));
     }
     journal.file_size = SEGMENT as u64;
-    NodeSettings {
+    let base = NodeSettings {
         engine,
         journal,
         pair: is_pair.then(|| pair(layout, broker)),
         address: (!is_pair).then(|| broker.address().into()),
         ..NodeSettings::default()
-    }
+    };
+    let cluster = cluster(layout, broker);
+    Clustered { base, cluster }
 }
 
 /// The options of every broker's Core acceptor.

@@ -276,7 +276,7 @@ impl Call<'_, '_> {
         self.router.check_new_binding(&config.name)?;
         let filter = config.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = State::settings_of(&self.router.cx.settings, &config.address());
+        let settings = State::merged_settings_of(&self.router.cx.settings, &config.address());
         let routing = config
             .routing
             .unwrap_or(settings.default_queue_routing_type);

@@ -115,7 +115,7 @@ fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
 
 fn allows(cx: &Context, identity: &Identity, permission: Permission, name: &Arc<str>) -> bool {
     let mut session = Session::new(identity.clone(), None);
-    session.check(&cx.settings, permission, name).is_ok()
+    session.authorize(&cx.settings, permission, name).is_ok()
 }
 
 /// The roles that have a permission, separated by commas.

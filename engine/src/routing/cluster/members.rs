@@ -15,7 +15,7 @@ use super::stored::restore_bindings;
 use crate::cluster::member::{Member, MemberId};
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
-use crate::settings::Settings;
+use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 use crate::turn::Turn;
 
@@ -135,7 +135,7 @@ pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.
-pub(super) fn name_prefix(settings: &Settings, connection: usize) -> String {
+pub(super) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> String {
     let cluster = &settings.cluster;
     let name = cluster
         .connections

@@ -27,7 +27,7 @@ use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::routing::bindings::RESERVED;
 use crate::routing::{Routed, Router};
-use crate::settings::Settings;
+use crate::settings::ClusteredSettings;
 use crate::turn::Turn;
 
 /// The list pauses while this many notifications wait on a feed's queue.
@@ -43,7 +43,7 @@ const LIST_ENTRY: u64 = 20;
 type Recipients = SmallVec<[QueueId; 8]>;
 
 /// Whether the queues of an address are shared in the cluster. The broker's own addresses exist on each node by themselves.
-pub(super) fn is_announced(settings: &Settings, address: &str) -> bool {
+pub(super) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
     let management = &settings.management;
     let own: [&str; 5] = [
         &settings.cluster.internal_prefix,

@@ -7,7 +7,7 @@ use std::time::Duration;
 use hind_engine::management::facts::ConnectionFacts;
 use hind_engine::notice::Notice;
 use hind_engine::notice::bridge::BridgeEvent;
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -52,7 +52,7 @@ fn task(dial: &Dial) -> &Forward {
 /// A broker with two messages on `q`, and a bridge `b` from there to `a:1` or `z:1` with these further members.
 fn bridged(members: &str) -> Broker {
     let mut settings = Settings::default();
-    settings.engine.cluster.connectors = vec![connector("a"), connector("z")];
+    settings.cluster.connectors = vec![connector("a"), connector("z")];
     let mut broker = Broker::managed(settings);
     for body in ["one", "two"] {
         let mut message = message("q", body);
@@ -71,17 +71,15 @@ fn create(broker: &mut Broker, name: &str, members: &str) -> String {
 }
 
 fn clustered(direct_only: bool) -> Broker {
-    let mut settings = Settings {
-        address: Some("me:1".into()),
-        ..Settings::default()
-    };
+    let mut settings = Settings::default();
+    settings.address = Some("me:1".into());
     let mut connection = ClusterConnection::new("c".to_owned(), connector("me"));
     connection.peers = Peers::Static {
         connectors: vec![connector("a")],
         allow_direct_connections_only: direct_only,
     };
-    settings.engine.cluster.connections = vec![connection];
-    settings.engine.cluster.user = Some(ClusterUser {
+    settings.cluster.connections = vec![connection];
+    settings.cluster.user = Some(ClusterUser {
         name: "member".to_owned(),
         password: "secret".to_owned(),
     });
@@ -407,7 +405,7 @@ fn the_end_of_an_attempt_waits_for_the_reports_that_the_work_budget_has_deferred
 #[test]
 fn the_cluster_password_goes_to_no_connector_that_management_has_added() {
     let mut broker = clustered(false);
-    broker.settings.engine.cluster.connectors = vec![connector("a"), connector("z")];
+    broker.settings.cluster.connectors = vec![connector("a"), connector("z")];
     broker.reload();
     broker.send(1, message("q", "one"), Some(Anycast));
     create(&mut broker, "configured", "");

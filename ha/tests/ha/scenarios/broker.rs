@@ -17,7 +17,7 @@ use hind_ha::input::Input;
 use hind_ha::pair::HaEvent;
 use hind_ha::peer::PeerRequest;
 use hind_ha::shared_store::StoreRequest;
-use hind_ha::{Node, Seed, Settings};
+use hind_ha::{ClusteredSettings, Node, Seed, Settings};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::command::*;
@@ -33,7 +33,7 @@ use crate::scenarios::large_files::{LargeFiles, part, patch};
 /// A node, what its disk holds, and what its clients have been told.
 pub(crate) struct Broker {
     pub(crate) node: Node,
-    pub(crate) settings: Settings,
+    pub(crate) settings: ClusteredSettings,
     pub(crate) now: Now,
     pub(crate) files: BTreeMap<Segment, Vec<u8>>,
     pub(crate) state: Option<Bytes>,
@@ -79,16 +79,17 @@ pub(crate) struct Broker {
 pub(crate) const SESSION: SessionId = SessionId(1);
 
 impl Broker {
-    pub(crate) fn start(settings: Settings) -> Self {
+    pub(crate) fn start(settings: impl Into<ClusteredSettings>) -> Self {
         let broker = Self::come_up(settings);
         assert_eq!(broker.host_commands, [HostCommand::Open]);
         broker
     }
 
     /// Starts, whatever comes of it.
-    pub(crate) fn come_up(settings: Settings) -> Self {
+    pub(crate) fn come_up(settings: impl Into<ClusteredSettings>) -> Self {
+        let settings = settings.into();
         let mut broker = Self {
-            node: Node::new(settings.clone(), seed(&settings)),
+            node: Node::clustered(settings.clone(), seed(&settings)),
             settings,
             now: Now {
                 monotonic: Instant::from_nanos(1),
@@ -148,7 +149,7 @@ impl Broker {
         self.store.clear();
         self.runs += 1;
         let Seed(first) = seed(&self.settings);
-        self.node = Node::new(self.settings.clone(), Seed(first + (self.runs << 65) + 1));
+        self.node = Node::clustered(self.settings.clone(), Seed(first + (self.runs << 65) + 1));
         self.waiting.clear();
         self.events.clear();
         self.host_commands.clear();
@@ -548,9 +549,9 @@ impl Broker {
 }
 
 /// The brokers of a pair differ, and so do the nodes of a cluster.
-fn seed(settings: &Settings) -> Seed {
+fn seed(settings: &ClusteredSettings) -> Seed {
     let backup = settings.pair.as_ref().is_some_and(|pair| !pair.primary);
-    let connection = settings.engine.cluster.connections.first();
+    let connection = settings.cluster.connections.first();
     let node = connection.map_or(0, |it| u128::from(it.connector.port) << 96);
     Seed(u128::from(backup) << 64 | node | 7)
 }

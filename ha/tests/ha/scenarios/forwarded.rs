@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_engine::notice::Notice;
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::input::Input;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
@@ -48,7 +48,7 @@ fn settings() -> Settings {
         parameters: Vec::new(),
     };
     let connection = ClusterConnection::new("c".into(), connector);
-    settings.engine.cluster.connections.push(connection);
+    settings.cluster.connections.push(connection);
     settings
 }
 

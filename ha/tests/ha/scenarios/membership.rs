@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::cluster::{ClusterConnection, ClusterUser, DnsGroup, Peers};
 use hind_ha::connector::Connector;
 use hind_ha::effect::HostCommand;
@@ -65,12 +65,10 @@ fn node(id: &str, event: i64, hosts: &[&str]) -> Member {
 
 impl Cluster {
     fn start(connections: &[ClusterConnection]) -> Self {
-        let mut settings = Settings {
-            address: Some("own:1".into()),
-            ..Settings::default()
-        };
-        settings.engine.cluster.user = Some(user());
-        settings.engine.cluster.connections = connections.to_vec();
+        let mut settings = Settings::default();
+        settings.address = Some("own:1".into());
+        settings.cluster.user = Some(user());
+        settings.cluster.connections = connections.to_vec();
         Self {
             broker: Broker::come_up(settings),
             attempts: BTreeMap::new(),
@@ -335,4 +333,24 @@ fn nodes_beyond_the_limits_on_their_number_and_size_are_ignored() {
     assert!(members.update(node("7", 2, &[])), "it leaves");
     assert!(!members.update(node("7", 1, &["a"])), "an old update");
     assert!(members.update(node("new", 1, &["a"])), "it takes the place");
+}
+
+#[test]
+fn a_scale_down_group_lasts_until_a_newer_update_names_none() {
+    let mut cluster = Cluster::start(&[]);
+    cluster.broker.connect(1, "member");
+    let mut meet = |event, group: Option<&str>| {
+        let member = node("A", event, &["a"]);
+        let command = match group {
+            Some(group) => Command::MeetInGroup(Box::new(member), group.into()),
+            None => Command::Meet(member),
+        };
+        cluster.broker.ask(1, command);
+        let groups = cluster.broker.node.scale_down_groups();
+        groups.get("A").map(|it| it.to_string())
+    };
+    assert_eq!(meet(2, Some("east")).as_deref(), Some("east"));
+    assert_eq!(meet(1, Some("old")).as_deref(), Some("east"));
+    assert_eq!(meet(2, None).as_deref(), Some("east"));
+    assert_eq!(meet(3, None), None);
 }

@@ -7,6 +7,7 @@ use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::security::permissions::Permission;
+use hind_model::settings::Clustered;
 
 use crate::scenarios::access::secured;
 use crate::scenarios::broker::*;
@@ -15,8 +16,10 @@ use crate::scenarios::diverts::divert;
 impl Broker {
     /// The broker's files say what [`Broker::settings`] does.
     pub(crate) fn reload(&mut self) {
-        let settings = self.settings.engine.clone();
-        self.input(Input::Configuration(Box::new(settings.into())));
+        self.input(Input::ClusteredConfiguration(Box::new(Clustered {
+            base: self.settings.engine.clone().into(),
+            cluster: self.settings.cluster.clone(),
+        })));
     }
 }
 

@@ -3,7 +3,7 @@
 
 use hind_engine::notice::Notice;
 use hind_engine::notice::scale_down::ScaleDownEvent;
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -26,11 +26,11 @@ fn settings(trigger: ScaleDownTrigger) -> Settings {
         parameters: Vec::new(),
     };
     let mut settings = Settings::default();
-    settings.engine.cluster.user = Some(ClusterUser {
+    settings.cluster.user = Some(ClusterUser {
         name: "member".to_owned(),
         password: "secret".to_owned(),
     });
-    settings.engine.cluster.scale_down = Some(ScaleDown {
+    settings.cluster.scale_down = Some(ScaleDown {
         trigger,
         group_name: None,
         peers: Peers::Static {

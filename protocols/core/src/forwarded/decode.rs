@@ -139,7 +139,7 @@ pub(super) fn asked_routing(message: &Message) -> Option<RoutingType> {
 }
 
 fn embedding<'a>(cx: &Context<'a>) -> Result<&'a dyn Embedding, Refusal> {
-    cx.options.embedding.as_deref().ok_or_else(malformed)
+    cx.embedding.ok_or_else(malformed)
 }
 
 fn envelope_of(head: &Head, address: &Arc<str>) -> Result<Option<Envelope>, Refusal> {

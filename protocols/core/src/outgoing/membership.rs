@@ -8,11 +8,11 @@ use hind_model::event::Event;
 use hind_model::outgoing::Report;
 use hind_model::protocol::Close;
 use hind_model::security::user::Credentials;
-use hind_model::topology::{Member, Topology};
+use hind_model::topology::{ScaleDownGroups, Topology};
 
 use super::link::{Context, Job, Step, failed};
 use crate::client::Incoming;
-use crate::cluster::{announcement, node_from_topology};
+use crate::cluster::{announcement_in_group, node_from_topology, scale_down_group};
 
 /// How long the active broker of a Hind pair may be silent. Its backup has taken over by then if it is dead, and the node
 /// dials the backup only when this link has ended. An Artemis broker may pause for longer, and keeps the connection TTL.
@@ -24,10 +24,11 @@ pub(super) struct Membership {
     reach: Arc<[(String, String)]>,
     /// This node's topology, until it has been announced.
     unannounced: Option<Arc<Topology>>,
+    groups: ScaleDownGroups,
     /// The event number of the last announcement.
     announced: Option<i64>,
     /// The other broker's update about its own node, until it has accepted the login.
-    other: Option<Member>,
+    other: Option<Report>,
     is_member: bool,
 }
 
@@ -42,10 +43,15 @@ impl Membership {
         Self {
             reach,
             unannounced: None,
+            groups: Arc::default(),
             announced: None,
             other: None,
             is_member: false,
         }
+    }
+
+    fn group_of(&self, topology: &Topology) -> Option<&str> {
+        self.groups.get(&topology.node_id).map(|it| &**it)
     }
 }
 
@@ -54,15 +60,20 @@ impl Job for Membership {
         match incoming {
             // Reported before the login too: a passive broker names the active one, and closes.
             Incoming::Topology(update) => {
+                let group = scale_down_group(&update);
                 let node = node_from_topology(*update);
                 let is_own = cx.client.hind_node_id() == Some(&*node.node_id);
                 if is_own && node.backup.is_some() {
                     cx.client.limit_silence(PAIR_SILENCE_MAX);
                 }
+                let report = match group {
+                    Some(group) => Report::TopologyInGroup(node, group),
+                    None => Report::Topology(node),
+                };
                 if is_own && !self.is_member {
-                    self.other = Some(node.clone());
+                    self.other = Some(report.clone());
                 }
-                cx.report(Report::Topology(node));
+                cx.report(report);
             }
             Incoming::ClusterLogin(true) => {
                 self.is_member = true;
@@ -70,8 +81,8 @@ impl Job for Membership {
                 let is_hind = node_id.is_some();
                 cx.report(Report::Established { node_id, is_hind });
                 // Only now can the node tell that this update is first-hand.
-                if let Some(node) = self.other.take() {
-                    cx.report(Report::Topology(node));
+                if let Some(report) = self.other.take() {
+                    cx.report(report);
                 }
             }
             Incoming::ClusterLogin(false) => {
@@ -90,8 +101,10 @@ impl Job for Membership {
     }
 
     fn event(&mut self, event: Event, _: &mut Context<'_>) -> Step {
-        if let Event::Topology(topology) = event {
-            self.unannounced = Some(topology);
+        match event {
+            Event::Topology(topology) => self.unannounced = Some(topology),
+            Event::ScaleDownGroups(groups) => self.groups = groups,
+            _ => {}
         }
         Ok(())
     }
@@ -100,7 +113,8 @@ impl Job for Membership {
         if self.is_member
             && let Some(topology) = self.unannounced.take()
             && self.announced != Some(topology.event)
-            && let Some(packet) = announcement(&topology, &self.reach)
+            && let Some(packet) =
+                announcement_in_group(&topology, self.group_of(&topology), &self.reach)
         {
             self.announced = Some(topology.event);
             cx.client.send_to_cluster(&packet, &mut cx.out.bytes);

@@ -31,6 +31,10 @@ fn credentials(password: &str) -> Credentials {
     }
 }
 
+fn group_of(name: &str) -> Event {
+    Event::ScaleDownGroups(Arc::new([(name.into(), "group".into())].into()))
+}
+
 fn topology(name: &str, event: i64, has_backup: bool) -> Event {
     Event::Topology(Arc::new(Topology {
         node_id: name.into(),
@@ -38,7 +42,6 @@ fn topology(name: &str, event: i64, has_backup: bool) -> Event {
         active: Some(format!("{name}:1").into()),
         backup: has_backup.then(|| format!("{name}:2").into()),
         is_here: true,
-        scale_down_group: Some("group".into()),
         ..Topology::default()
     }))
 }
@@ -63,12 +66,14 @@ impl Link {
             cluster_user: Some(credentials("secret")),
             ..Options::default()
         });
+        other.notify(group_of("other"));
         other.notify(topology("other", 1, to_pair));
         let mut link = Self {
             machine,
             out,
             other,
         };
+        link.machine.event(START, group_of("own"), &mut link.out);
         link.notify(topology("own", 1, false));
         link
     }
@@ -87,7 +92,7 @@ impl Link {
     /// The announcements that the other node has received since the last call.
     fn announced(&mut self) -> Vec<Member> {
         let announced = self.other.asked().into_iter().map(|command| match command {
-            Command::Meet(member) => member,
+            Command::MeetInGroup(member, group) if &*group == "group" => *member,
             other => panic!("expected an announcement: {other:?}"),
         });
         announced.collect()
@@ -96,7 +101,7 @@ impl Link {
     fn reports(&mut self) -> Vec<String> {
         let reports = self.out.commands.drain(..).map(|command| match command {
             Command::Outgoing(_, report) => match *report {
-                Report::Topology(it) => format!("{} in {:?}", it.node_id, it.scale_down_group),
+                Report::TopologyInGroup(it, group) => format!("{} in {group}", it.node_id),
                 Report::Established { node_id, .. } => format!("established {node_id:?}"),
                 other => format!("{other:?}"),
             },
@@ -109,7 +114,7 @@ impl Link {
 #[test]
 fn the_nodes_learn_of_each_other_and_only_a_change_is_announced_again() {
     let mut link = Link::open("secret", false);
-    let other = r#"other in Some("group")"#;
+    let other = "other in group";
     assert_eq!(
         link.reports(),
         ["Opened", other, r#"established Some("other")"#, other]
@@ -117,10 +122,7 @@ fn the_nodes_learn_of_each_other_and_only_a_change_is_announced_again() {
     let [own] = &link.announced()[..] else {
         panic!("one announcement");
     };
-    assert_eq!(
-        (&*own.node_id, own.scale_down_group.as_deref()),
-        ("own", Some("group"))
-    );
+    assert_eq!(&*own.node_id, "own");
     link.notify(topology("own", 1, false));
     assert_eq!(link.announced(), []);
     link.notify(topology("own", 2, true));

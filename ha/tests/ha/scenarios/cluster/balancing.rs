@@ -239,7 +239,7 @@ fn each_cluster_connection_balances_only_its_addresses_in_its_own_way() {
         let mut strict = connection_of(settings).clone();
         (strict.name, strict.address) = ("c.2".to_owned(), "strict".to_owned());
         strict.message_load_balancing = Strict;
-        settings.engine.cluster.connections.push(strict);
+        settings.cluster.connections.push(strict);
     });
     nodes[1].consume(CLIENT, 1, "demand", Some(Anycast));
     nodes[1].add_queue(CLIENT, durable_queue("strict", "strict", Anycast));

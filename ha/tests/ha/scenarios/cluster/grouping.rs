@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{CreateQueue, TransactionCommand};
 use hind_model::id::{Ticket, TransactionId};
@@ -19,7 +19,7 @@ use crate::scenarios::pairs::{self, Pair};
 const REFUSED: &str = "refused limit reached: time to wait for the LOCAL grouping handler";
 
 fn add_handler(settings: &mut Settings, is_local: bool, group_timeout_s: Option<u64>) {
-    settings.engine.cluster.grouping = Some(GroupingHandler {
+    settings.cluster.grouping = Some(GroupingHandler {
         name: "groups".into(),
         is_local,
         address: "q".into(),

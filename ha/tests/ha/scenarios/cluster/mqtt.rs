@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! MQTT client ids and retained messages across the nodes.
 
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::Multicast;
 use hind_model::client_session::Will;

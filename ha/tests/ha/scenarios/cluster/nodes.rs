@@ -6,7 +6,7 @@ use std::ops::{Index, IndexMut};
 use std::sync::Arc;
 
 use hind_engine::management::facts::ConnectionFacts;
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::Input;
 use hind_model::address::queue_options::QueueOptionsOverrides;
@@ -53,8 +53,8 @@ pub(crate) fn clustered(node: usize, mut settings: Settings) -> Settings {
         allow_direct_connections_only: false,
     };
     settings.address = Some(address(node));
-    settings.engine.cluster.connections = vec![connection];
-    settings.engine.cluster.user = Some(ClusterUser {
+    settings.cluster.connections = vec![connection];
+    settings.cluster.user = Some(ClusterUser {
         name: "member".to_owned(),
         password: "secret".to_owned(),
     });
@@ -63,7 +63,7 @@ pub(crate) fn clustered(node: usize, mut settings: Settings) -> Settings {
 
 /// The first cluster connection.
 pub(crate) fn connection_of(settings: &mut Settings) -> &mut ClusterConnection {
-    &mut settings.engine.cluster.connections[0]
+    &mut settings.cluster.connections[0]
 }
 
 pub(crate) fn set_for_all(settings: &mut Settings, overrides: AddressSettingsOverrides) {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hind_engine::notice::Notice;
-use hind_ha::Settings;
+use hind_ha::ClusteredSettings as Settings;
 use hind_ha::input::Input;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};

@@ -61,7 +61,7 @@ pub(crate) fn request(resource: &str, ask: &Ask<'_>) -> Message {
 
 impl Broker {
     /// A broker with a client that may ask management and reads the answers.
-    pub(crate) fn managed(settings: hind_ha::Settings) -> Self {
+    pub(crate) fn managed(settings: impl Into<hind_ha::ClusteredSettings>) -> Self {
         let mut broker = Self::start(settings);
         broker.connect(1, "admin");
         broker.consume(1, 1, "replies", Some(Anycast));

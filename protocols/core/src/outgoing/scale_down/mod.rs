@@ -30,7 +30,7 @@ use super::Options;
 use super::forward::{Routes, Transfer};
 use super::link::{Context, Job, Step, failed, refusal_text, unique_names};
 use crate::client::{Incoming, SessionChannel, SessionOptions};
-use crate::cluster::node_from_topology;
+use crate::cluster::scale_down_group;
 use crate::codec::Packet;
 use crate::codec::packet::cluster::ScaleDownAnnouncement;
 use crate::forwarded::Encoder;
@@ -338,11 +338,10 @@ impl Job for ScaleDown {
     fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
         match incoming {
             Incoming::Topology(update) => {
-                let node = node_from_topology(*update);
-                let is_in_group = node.scale_down_group.is_some()
-                    && node.scale_down_group == self.task.group_name;
+                let group = scale_down_group(&update);
+                let is_in_group = group.is_some() && group == self.task.group_name;
                 if is_in_group && self.in_group.len() < NODES_MAX {
-                    self.in_group.push(node.node_id);
+                    self.in_group.push(update.node_id.as_str().into());
                 }
             }
             Incoming::ClusterLogin(true) => self.is_member = true,
