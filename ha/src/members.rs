@@ -91,12 +91,7 @@ impl Members {
 }
 
 fn text_bytes(member: &Member) -> usize {
-    let texts = [
-        &member.active,
-        &member.backup,
-        &member.connector,
-        &member.scale_down_group,
-    ];
+    let texts = [&member.active, &member.backup, &member.connector];
     let optional: usize = texts.into_iter().flatten().map(|it| it.len()).sum();
     member.node_id.len() + optional
 }

@@ -428,6 +428,7 @@ impl Node {
             | Input::Reached(..)
             | Input::OutgoingEnded(OutgoingId::Node(_), _)
             | Input::Discovered(..)
+            | Input::ClusteredConfiguration(_)
             | Input::Store(_) => {
                 unreachable!("`step` handles the inputs that are not the engine's")
             }

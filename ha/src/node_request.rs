@@ -19,7 +19,7 @@ pub(crate) fn run(node: &mut Node, request: NodeRequest, now: Now, effects: &mut
         NodeRequest::Host(ticket, request) => commands.push(HostCommand::Manage(ticket, request)),
         NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
         NodeRequest::Discover => membership::update_searches(node, effects),
-        NodeRequest::ScaleDown(first) => scale_down::begin(node, first.map(|it| *it), now, effects),
+        NodeRequest::ScaleDown(first) => scale_down::begin(node, first.as_deref(), now, effects),
         NodeRequest::ScaledDown(end) => scale_down::ended(node, end, now, effects),
         NodeRequest::FailOver => {
             if let Some(store) = &mut node.store {

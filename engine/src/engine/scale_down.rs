@@ -10,7 +10,7 @@ use crate::turn::Turn;
 impl Engine {
     /// Begins to hand all messages to another node, unless that is under way or over. `first` is tried before the configured
     /// targets. [`NodeRequest::ScaledDown`] reports the end, and whether any call had `stops` set.
-    pub fn scale_down(&mut self, first: Option<Connector>, stops: bool, turn: &mut Turn<'_>) {
+    pub fn scale_down(&mut self, first: Option<&Connector>, stops: bool, turn: &mut Turn<'_>) {
         self.scale_downs.begin(first, stops, turn);
     }
 

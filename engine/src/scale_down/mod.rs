@@ -49,8 +49,8 @@ pub(crate) struct ScaleDowns {
 
 impl ScaleDowns {
     /// Begins this node's scale-down, unless it has begun. `first` is tried before the configured targets.
-    pub fn begin(&mut self, first: Option<Connector>, stops: bool, turn: &mut Turn<'_>) {
-        let new = || Box::new(Departure::new(first.as_ref().map(Endpoint::of), None, turn));
+    pub fn begin(&mut self, first: Option<&Connector>, stops: bool, turn: &mut Turn<'_>) {
+        let new = || Box::new(Departure::new(first.map(Endpoint::of), None, turn));
         self.departure.get_or_insert_with(new).stops |= stops;
     }
 

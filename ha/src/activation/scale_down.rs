@@ -19,7 +19,7 @@ pub(crate) fn must_precede_stop(node: &Node) -> bool {
 }
 
 /// Scales down, and then stops. `first` is tried before the configured targets.
-pub(crate) fn begin(node: &mut Node, first: Option<Connector>, now: Now, effects: &mut Effects) {
+pub(crate) fn begin(node: &mut Node, first: Option<&Connector>, now: Now, effects: &mut Effects) {
     if matches!(node.activation, Stage::Serving) {
         let turn = &mut turn(now, &mut node.storage, effects);
         node.engine.scale_down(first, true, turn);

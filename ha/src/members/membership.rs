@@ -14,7 +14,7 @@ use hind_model::topology::{Member, ScaleDownGroups, Topology};
 use super::links::{Links, Remote};
 use super::plan::Plan;
 use super::search::{Search, searches};
-use super::{ClusterEvent, Members, has_left};
+use super::{ClusterEvent, MEMBER_BYTES_MAX, Members, has_left, text_bytes};
 use crate::activation::stage::Stage;
 use crate::effect::{Effects, HostCommand};
 use crate::node::{ClusteredSettings, Node};
@@ -158,6 +158,9 @@ pub(crate) fn in_group(
     group: Arc<str>,
     apply: impl FnOnce(&mut Node, Member),
 ) {
+    if text_bytes(&member) + group.len() > MEMBER_BYTES_MAX {
+        return;
+    }
     let id = Arc::clone(&member.node_id);
     let before = node.membership.members.get(&id).map(|it| it.event);
     apply(node, member);

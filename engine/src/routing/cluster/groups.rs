@@ -17,7 +17,8 @@ use smallvec::SmallVec;
 use super::balance::{Candidate, Sent, visit_candidates};
 use super::forward::Forwards;
 use super::grouping_handler::{
-    REPEAT, check_decider, locate, may_be_announced, propose, propose_replacement, use_assignment, withdraw,
+    REPEAT, check_decider, locate, may_be_announced, propose, propose_replacement, use_assignment,
+    withdraw,
 };
 use super::outbound::{cluster_name, is_announced, routing_name};
 use crate::cluster::notification::Lifetime;

@@ -13,12 +13,15 @@ use hind_model::message::{Message, PropertiesBuilder};
 use super::forward::route_to_store_and_forward;
 use super::members::name_prefix;
 use crate::routing::Router;
-use crate::settings::Settings;
+use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::turn::{Turn, Unit};
 
 /// The sender's store-and-forward queue that a member's message comes from, if the message is to be relayed.
-pub(crate) fn relayed_from<'a>(settings: &Settings, message: &'a Message) -> Option<&'a str> {
+pub(crate) fn relayed_from<'a>(
+    settings: &ClusteredSettings,
+    message: &'a Message,
+) -> Option<&'a str> {
     if !(message.properties).has_name(|name| name == SCALE_DOWN_TO.as_bytes()) {
         return None;
     }

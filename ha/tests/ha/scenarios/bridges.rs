@@ -421,7 +421,7 @@ fn the_cluster_password_goes_to_no_connector_that_management_has_added() {
 #[test]
 fn a_bridge_with_a_discovery_group_dials_the_brokers_that_it_finds() {
     let mut settings = Settings::default();
-    settings.engine.cluster.discovery_groups = vec![Peers::Resolved(DnsGroup {
+    settings.cluster.discovery_groups = vec![Peers::Resolved(DnsGroup {
         name: "g".to_owned(),
         hosts: vec![("brokers".to_owned(), 1)],
         refresh_period: Duration::from_secs(10),

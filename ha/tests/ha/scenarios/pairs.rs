@@ -12,7 +12,7 @@ use hind_ha::integrity::Integrity;
 use hind_ha::pair::{HaEvent, PairSettings};
 use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
-use hind_ha::{Node, Seed, Settings};
+use hind_ha::{ClusteredSettings, Node, Seed, Settings};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Outcome, TransactionCommand};
 use hind_model::id::{ConnectionId, Ticket, TransactionId};
@@ -59,7 +59,7 @@ impl Pair {
         })
     }
 
-    pub(crate) fn with(settings: impl Fn(bool) -> Settings) -> Self {
+    pub(crate) fn with<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Self {
         let mut pair = Self {
             brokers: [true, false].map(|primary| Broker::come_up(settings(primary))),
             link: LinkId(0),

@@ -210,7 +210,7 @@ fn unusable_notifications_are_ignored_and_a_bad_filter_is_logged_once() {
 
 #[test]
 fn a_backup_that_takes_over_routes_to_the_subscriptions_that_its_primary_knew() {
-    let mut pair = Pair::with(|primary| clustered(0, pairs::settings(primary)));
+    let mut pair = Pair::with(|primary| clustered(0, pairs::settings(primary).into()));
     let link = link(&mut pair.brokers[0], 50);
     link.notify(&mut pair.brokers[0], subscription("daily", 1));
     link.notify(&mut pair.brokers[0], subscription("gone", 2));

@@ -183,7 +183,8 @@ fn after_a_start_the_local_handler_waits_for_the_queue_of_a_group_until_its_time
 }
 
 #[test]
-fn a_group_on_a_node_that_the_sender_does_not_know_moves_only_if_the_local_handler_does_not_either() {
+fn a_group_on_a_node_that_the_sender_does_not_know_moves_only_if_the_local_handler_does_not_either()
+{
     for (is_known_to_local, answer, count) in [(true, REFUSED, 0), (false, "done", 1)] {
         let mut nodes = Nodes::with(3, |node, settings| add_handler(settings, node == 0, None));
         // A restarted node has forgotten the other nodes' non-durable queues.
@@ -316,7 +317,7 @@ fn a_remote_handler_follows_the_alternative_of_an_artemis_handler() {
 #[test]
 fn a_backup_that_takes_over_answers_artemis_with_the_decision_of_its_primary() {
     let mut pair = Pair::with(|primary| {
-        let mut settings = clustered(0, pairs::settings(primary));
+        let mut settings = clustered(0, pairs::settings(primary).into());
         add_handler(&mut settings, true, None);
         settings
     });

@@ -12,8 +12,8 @@ use hind_model::message::{Kind, Message};
 use hind_model::outgoing::{Forward, Order, Report};
 
 use super::{
-    Bridge, CALL_TIMEOUT, NOTIFICATIONS, TARGET_PORT, cluster_bridge, core_bridge, ids,
-    reports, topology,
+    Bridge, CALL_TIMEOUT, NOTIFICATIONS, TARGET_PORT, cluster_bridge, core_bridge, ids, reports,
+    topology,
 };
 use crate::driver::Driver;
 
