@@ -11,8 +11,8 @@ use crate::run::{Running, place};
 
 const SIZE: u64 = 64 << 20;
 const BLOCK: usize = 1 << 20;
-/// What the broker may have resident, in KiB: far below the size of the body.
-const RESIDENT_MAX: u64 = 48 << 10;
+/// How far the broker's resident memory may grow, in KiB: far below the size of the body. The total is mostly the program's code.
+const GROWTH_MAX: u64 = 24 << 10;
 
 /// A block of the body; no two are alike.
 fn block(number: u64) -> Vec<u8> {
@@ -151,13 +151,14 @@ fn a_large_body_goes_in_and_out_with_little_memory_and_its_file_goes_with_it() {
     let place = place(&[]);
     let broker = Running::start(&place, &[]);
     let mut link = Link::open(&broker);
+    let before = broker.resident_peak();
     link.send(SIZE / BLOCK as u64);
     link.expect("RECEIPT");
     assert_eq!(files(&place), 1);
     assert_eq!(link.receive(), digest());
     wait_for_files(&place, 0);
-    let peak = broker.resident_peak();
-    assert!(peak < RESIDENT_MAX, "{peak} KiB resident");
+    let growth = broker.resident_peak() - before;
+    assert!(growth < GROWTH_MAX, "{growth} KiB more are resident");
 }
 
 #[test]
