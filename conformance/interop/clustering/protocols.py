@@ -76,7 +76,7 @@ class Jms:
             message = self.next(consumers[0], seconds)
             if hasattr(message, "getText"):
                 return str(message.getText())
-            body = JArray(JByte)(message.getBodyLength())
+            body = JArray(JByte)(int(message.getBodyLength()))
             message.readBytes(body)
             return bytes(body).decode()
 

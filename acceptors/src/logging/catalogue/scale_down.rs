@@ -8,11 +8,11 @@ subject! {
         meaning: "The broker has handed its messages to another node.";
     FAILED = AMQ222181, Error,
         meaning: "No target was reached, or the target stopped taking messages. The remaining messages stay on this broker's \
-            disk. It stops; a backup that has just activated serves them instead.",
-        action: "Keep the data directory. Remove the cause, start the broker, and scale down again to the same target.";
+            disk. It stops; a broker that has just started or activated serves them instead.",
+        action: "Keep the data directory. Remove the cause, start the broker, and scale down again.";
     KEPT = HIND5501, Warn,
-        meaning: "The scale-down is complete except for messages on the store-and-forward queue of a node that is no longer a \
-            member. The queues that they were meant for are unknown.",
+        meaning: "The scale-down is complete except for messages that keep arising, such as notifications, or, with an \
+            Artemis target, those on the store-and-forward queue of a former member.",
         action: "Start the broker, move the messages to a queue, and scale down again.";
     REDIRECT_DELAYED = HIND5502, Warn,
         meaning: "Another node has scaled down, and this broker cannot pass the messages that it holds for that node to the \

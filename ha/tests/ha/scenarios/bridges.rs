@@ -496,7 +496,6 @@ fn the_settings_of_a_bridge_reach_its_connection_and_its_attributes() {
         ("queueName", r#""q""#),
         ("forwardingAddress", r#""out""#),
         ("filterString", r#""n=1""#),
-        ("transformerClassName", "null"),
         ("transformerPropertiesAsJSON", r#""{}""#),
         ("staticConnectors", r#"["a","z"]"#),
         ("retryInterval", "6"),

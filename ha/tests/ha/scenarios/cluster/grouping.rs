@@ -3,12 +3,16 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
+use hind_engine::storage::request::Segment;
 use hind_ha::ClusteredSettings as Settings;
+use hind_ha::effect::HostCommand;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{CreateQueue, TransactionCommand};
 use hind_model::id::{Ticket, TransactionId};
 use hind_model::message::properties::{GROUP_ID, Value};
 use hind_model::message::{Message, Properties, PropertiesBuilder};
+use hind_model::outgoing::Request;
 use hind_model::settings::GroupingHandler;
 
 use super::artemis::{NODE, link, notification};
@@ -333,5 +337,37 @@ fn a_backup_that_takes_over_answers_artemis_with_the_decision_of_its_primary() {
     assert_eq!(
         announced(backup, 51),
         ["PROPOSAL_RESPONSE g.q second first"]
+    );
+}
+
+/// `conformance/golden/README.md` describes the data.
+#[test]
+fn the_golden_journal_has_its_group_and_its_bridge() {
+    macro_rules! golden {
+        ($file:literal) => {
+            include_bytes!(concat!(
+                "../../../../../conformance/golden/level-2/entries/",
+                $file
+            ))
+        };
+    }
+    let mut settings = clustered(0, Settings::default());
+    add_handler(&mut settings, true, None);
+    let mut broker = Broker::come_up(settings);
+    broker.files = [(Segment(1), golden!("hind-data-1.hjn").to_vec())].into();
+    broker.state = Some(Bytes::from_static(golden!("node.state")));
+    broker.manifest = None;
+    broker.crash_and_come_up();
+    let dials_the_connector = |it: &HostCommand| {
+        matches!(it, HostCommand::Outgoing(Request::Dial(dial))
+            if &*dial.address == "127.0.0.1:1" && dial.credentials.password.as_deref() == Some("p"))
+    };
+    assert!(broker.host_commands.iter().any(dials_the_connector));
+    let member = link(&mut broker, 50);
+    broker.follow_bindings(51, FILTER);
+    member.notify(&mut broker, proposal("PROPOSAL", "other", None));
+    assert_eq!(
+        announced(&mut broker, 51),
+        ["PROPOSAL_RESPONSE g.q other qc6867792-c8df-b32d-9267-5e830202077c"]
     );
 }
