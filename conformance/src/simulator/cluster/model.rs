@@ -35,6 +35,8 @@ pub(super) struct Sent {
     pub has_duplicate_id: bool,
     /// It was sent again after a lost connection, so it has no certain position among its producer's messages.
     pub is_resent: bool,
+    /// Its connection ended during the commit of its transaction, which has several messages.
+    pub is_commit_interrupted: bool,
     pub fate: Fate,
     /// How many processes had ended when it was sent.
     pub processes_ended: u64,
@@ -152,7 +154,9 @@ impl Model {
     }
 
     fn check_group(&mut self, arrival: Arrival) -> Result<(), Violation> {
-        let Some(group) = self.messages[arrival.uid].group else {
+        // A restarted node finishes a large commit before it knows any group: docs/clusters.md, "Message groups".
+        let sent = &self.messages[arrival.uid];
+        let Some(group) = sent.group.filter(|_| !sent.is_commit_interrupted) else {
             return Ok(());
         };
         let owner = *self.groups.entry(group).or_insert(arrival.node);

@@ -126,6 +126,7 @@ impl Producer {
             is_durable,
             has_duplicate_id: may_be_resent && random.chance(30),
             is_resent: false,
+            is_commit_interrupted: false,
             fate: Fate::InDoubt,
             processes_ended: model.processes_ended,
         };
@@ -239,9 +240,12 @@ impl Producer {
     }
 
     /// Ends its connection, or learns that it has ended.
-    pub fn disconnect(&mut self, hosts: &mut Hosts, model: &Model) {
+    pub fn disconnect(&mut self, hosts: &mut Hosts, model: &mut Model) {
         if let Some(id) = self.connection.take() {
             hosts.disconnect(id);
+        }
+        for uid in self.pending.values().filter(|it| it.len() > 1).flatten() {
+            model.messages[*uid].is_commit_interrupted = true;
         }
         let unanswered = std::mem::take(&mut self.pending).into_values().flatten();
         (self.in_doubt).extend(unanswered.filter(|uid| model.messages[*uid].has_duplicate_id));

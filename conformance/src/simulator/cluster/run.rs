@@ -159,7 +159,7 @@ impl Run {
         });
         self.await_rest("the queues are drained")?;
         for producer in &mut self.producers {
-            producer.disconnect(&mut self.hosts, &self.model);
+            producer.disconnect(&mut self.hosts, &mut self.model);
         }
         Ok(())
     }
