@@ -358,6 +358,7 @@ fn the_golden_journal_has_its_group_and_its_bridge() {
     broker.state = Some(Bytes::from_static(golden!("node.state")));
     broker.manifest = None;
     broker.crash_and_come_up();
+    broker.pass(0);
     let dials_the_connector = |it: &HostCommand| {
         matches!(it, HostCommand::Outgoing(Request::Dial(dial))
             if &*dial.address == "127.0.0.1:1" && dial.credentials.password.as_deref() == Some("p"))
