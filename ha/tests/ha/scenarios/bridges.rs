@@ -72,7 +72,7 @@ fn create(broker: &mut Broker, name: &str, members: &str) -> String {
 
 fn clustered(direct_only: bool) -> Broker {
     let mut settings = Settings::default();
-    settings.address = Some("me:1".into());
+    settings.base.address = Some("me:1".into());
     let mut connection = ClusterConnection::new("c".to_owned(), connector("me"));
     connection.peers = Peers::Static {
         connectors: vec![connector("a")],

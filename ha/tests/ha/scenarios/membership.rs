@@ -66,7 +66,7 @@ fn node(id: &str, event: i64, hosts: &[&str]) -> Member {
 impl Cluster {
     fn start(connections: &[ClusterConnection]) -> Self {
         let mut settings = Settings::default();
-        settings.address = Some("own:1".into());
+        settings.base.address = Some("own:1".into());
         settings.cluster.user = Some(user());
         settings.cluster.connections = connections.to_vec();
         Self {
