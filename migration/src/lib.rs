@@ -5,6 +5,7 @@
 
 mod error;
 mod import;
+pub mod message;
 mod sink;
 mod source;
 mod summary;
