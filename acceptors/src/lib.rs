@@ -20,6 +20,7 @@ pub mod connection;
 pub mod connector;
 pub mod disk;
 pub mod http;
+pub mod import;
 pub mod logging;
 pub mod network_check;
 pub mod options;
