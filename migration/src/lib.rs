@@ -6,6 +6,8 @@
 mod error;
 mod import;
 pub mod message;
+pub mod mqtt;
+pub mod settings;
 mod sink;
 mod source;
 mod summary;
