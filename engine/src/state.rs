@@ -454,7 +454,7 @@ impl State {
 
     /// After replay: removes what refers to records that were removed and compacted away. These are the messages of queues
     /// without a record, and the duplicate ids of addresses that are missing or newer than the ids.
-    pub(crate) fn remove_orphans(&mut self, live: &mut Liveness) {
+    pub fn remove_orphans(&mut self, live: &mut Liveness) {
         for id in self.unnamed.clone() {
             self.remove_queue(id, live);
         }
@@ -488,7 +488,7 @@ impl State {
     }
 
     /// The record of a key with its current state, for compaction to rewrite.
-    pub(crate) fn record(&self, key: &Key) -> Option<Record> {
+    pub fn record(&self, key: &Key) -> Option<Record> {
         Some(match key {
             Key::Branch => Record::Branch(self.branch.clone()?),
             Key::Message(id) => {

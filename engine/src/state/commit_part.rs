@@ -105,6 +105,12 @@ impl PreparedBranches {
         commits
     }
 
+    /// Whether a large commit is decided and not yet applied in full. The next start completes it.
+    pub fn has_unfinished_commit(&self) -> bool {
+        let mut commits = self.commit_parts().into_values();
+        commits.any(|it| it.decision == Decision::Committed)
+    }
+
     /// Whether a link's branch is in doubt. Only a salvaged journal can have the one without the other.
     fn is_linked(&self, link: PreparedId) -> bool {
         self.link_of(PreparedId(link.0 + 1)).is_some()
