@@ -8,13 +8,14 @@ use hind_engine::state::State;
 use hind_engine::storage::index_set::IndexSet;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::record::{LastAddress, MessageRecord, Record};
-use hind_engine::storage::request::{Completion, Request, Segment};
+use hind_engine::storage::request::Segment;
 use hind_engine::storage::{Liveness, Manifest, Position, Salvage, Storage};
 use hind_ha::Settings;
 use hind_ha::identity::{Mark, NodeState};
 use hind_model::id::{PageId, QueueId};
 
-use super::{Gap, Journal, Report, files};
+use super::journal::{Journal, newer};
+use super::{Gap, Report, files};
 use crate::options::Directories;
 
 /// The lost records may have reserved ids. The new journal continues this far above the highest that is known.
@@ -81,7 +82,7 @@ impl<'a> Rebuild<'a> {
         while let Some(segment) = salvage.next_segment() {
             let content = old.read(segment)?;
             let read = salvage.segment(segment, &content, &mut |at, record| self.keep(at, &record));
-            read.map_err(super::newer)?;
+            read.map_err(newer)?;
             self.flush()?;
         }
         let salvaged = salvage.finish(&mut |at, record| self.keep(at, &record));
@@ -110,11 +111,7 @@ impl<'a> Rebuild<'a> {
         }
         self.append(&Record::IdCounter(self.state.next_free_id() + ID_MARGIN));
         self.flush()?;
-        let state = self.identity.encode();
-        self.journal.ask(Request::WriteManifest(
-            self.storage.manifest().encode_with(&state),
-        ))?;
-        self.journal.ask(Request::WriteState(state))?;
+        self.journal.write_identity(&self.identity, &self.storage)?;
         Ok(self.state)
     }
 
@@ -216,13 +213,6 @@ impl<'a> Rebuild<'a> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        if let Some(batch) = self.storage.take_batch()
-            && let Some(Completion::Stored(position)) = self.journal.ask(Request::Batch(batch))?
-        {
-            for release in self.storage.on_stored(position) {
-                self.journal.ask(release)?;
-            }
-        }
-        Ok(())
+        self.journal.flush(&mut self.storage)
     }
 }
