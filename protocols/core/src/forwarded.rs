@@ -13,6 +13,7 @@ pub(crate) mod decode;
 mod embedded;
 mod envelope;
 mod parts;
+pub mod persisted;
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -46,6 +47,8 @@ const MESSAGE_ID: std::ops::Range<usize> = 16..24;
 
 /// The duplicate id of a message that the target of a scale-down relays to a third node, which may have had it under that id.
 /// The target keeps it on its store-and-forward queue like any property whose name begins with [`ROUTE_TO`].
+///
+/// On a message that was imported from Artemis it is a long: the message id from which Artemis made the duplicate id.
 const RELAYED_ID: &str = "_AMQ_ROUTE_TO_DUP";
 
 /// What to send for a message.
@@ -104,7 +107,13 @@ impl Encoder {
             Some(Value::Bytes(ids)) => Some((ROUTE_TO, ids)),
             _ => None,
         };
-        self.encode_routed(delivery, route.as_slice(), download, now, out)
+        // Artemis has one id for all copies of a message. Only on the way to its own node can no other copy have used it.
+        let imported = match route.and_then(|_| delivery.message.properties.get(RELAYED_ID)) {
+            Some(Value::Long(id)) => Some(id),
+            _ => None,
+        };
+        let outgoing = self.prepare(&delivery.message, route.as_slice(), imported);
+        self.encode_prepared(&outgoing, delivery, download, now, out)
     }
 
     /// Like [`Encoder::encode`], with these headers for the target's queues, such as [`ROUTE_TO`] and its ids.
@@ -116,7 +125,18 @@ impl Encoder {
         now: Now,
         out: &mut Outbound,
     ) -> Encoded {
-        let outgoing = self.prepare(&delivery.message, route);
+        let outgoing = self.prepare(&delivery.message, route, None);
+        self.encode_prepared(&outgoing, delivery, download, now, out)
+    }
+
+    fn encode_prepared(
+        &self,
+        outgoing: &Outgoing<'_>,
+        delivery: &Delivery,
+        download: DownloadId,
+        now: Now,
+        out: &mut Outbound,
+    ) -> Encoded {
         let large_min = match self.is_hind {
             true => WHOLE_TO_HIND_MAX,
             false => self.forward.min_large_message_size,
@@ -126,11 +146,9 @@ impl Encoder {
             _ => outgoing.message.body.len(),
         };
         if size < large_min && outgoing.message.body.large().is_none() {
-            return Encoded::Whole(self.whole(&outgoing, now, &mut out.scratch));
+            return Encoded::Whole(self.whole(outgoing, now, &mut out.scratch));
         }
-        Encoded::Large(Box::new(
-            self.large(&outgoing, delivery, download, now, out),
-        ))
+        Encoded::Large(Box::new(self.large(outgoing, delivery, download, now, out)))
     }
 
     /// Encodes a message whose body is in memory as it is: for its own address, and without a duplicate id.
@@ -151,7 +169,13 @@ impl Encoder {
     }
 
     /// Applies the bridge's settings. The forwarding headers come first, so that a Hind target removes them without a copy.
-    fn prepare<'a>(&'a self, message: &'a Message, route: &[(&str, &[u8])]) -> Outgoing<'a> {
+    /// With an `imported` message id, the duplicate id is the one that Artemis would have sent.
+    fn prepare<'a>(
+        &'a self,
+        message: &'a Message,
+        route: &[(&str, &[u8])],
+        imported: Option<i64>,
+    ) -> Outgoing<'a> {
         let Forward {
             headers, routing, ..
         } = &self.forward;
@@ -162,8 +186,13 @@ impl Encoder {
         };
         let mut properties =
             PropertiesBuilder::with_capacity(message.properties.encoded().len() + 80);
-        if self.forward.duplicate_detection {
-            self.push_ids(&message, route, &mut properties);
+        match imported {
+            _ if !self.forward.duplicate_detection => {}
+            Some(id) => {
+                let id = [&self.forward.node_id.0[..], &id.to_be_bytes()].concat();
+                properties.push(BRIDGE_DUPLICATE_ID, Value::Bytes(&id));
+            }
+            None => self.push_ids(&message, route, &mut properties),
         }
         for (name, ids) in route {
             properties.push(name, Value::Bytes(ids));
@@ -199,7 +228,10 @@ impl Encoder {
     fn push_ids(&self, message: &Message, route: &[(&str, &[u8])], out: &mut PropertiesBuilder) {
         let mut own = self.duplicate_id;
         own[MESSAGE_ID].copy_from_slice(&message.id.0.to_be_bytes());
-        let id = (message.properties.get(RELAYED_ID)).unwrap_or(Value::Bytes(&own));
+        let id = match message.properties.get(RELAYED_ID) {
+            Some(relayed @ Value::Bytes(_)) => relayed,
+            _ => Value::Bytes(&own),
+        };
         let Some((_, queues)) = route.iter().find(|(name, _)| *name == SCALE_DOWN_TO) else {
             out.push(BRIDGE_DUPLICATE_ID, id);
             return;

@@ -9,6 +9,7 @@ pub(crate) mod content;
 mod message_id;
 mod object;
 mod outgoing;
+pub(crate) mod persisted;
 mod text;
 mod value;
 pub(crate) mod zlib;
@@ -37,6 +38,8 @@ pub(crate) mod header {
     /// All of them begin with this. A producer cannot set them, and OpenWire consumers do not see them.
     pub const PREFIX: &str = "__HDR_";
     pub const MESSAGE_ID: &str = hind_model::message::properties::OPENWIRE_MESSAGE_ID;
+    /// Only Artemis sets it, on every message from OpenWire.
+    pub const COMMAND_ID: &str = "__HDR_COMMAND_ID";
     /// Present only if the message id names another producer.
     pub const PRODUCER_ID: &str = "__HDR_PRODUCER_ID";
     pub const BROKER_IN_TIME: &str = "__HDR_BROKER_IN_TIME";

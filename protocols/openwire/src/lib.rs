@@ -50,5 +50,6 @@ mod virtual_topic;
 mod xa;
 
 pub use connection::Connection;
+pub use convert::persisted::restore_persisted;
 pub use options::Options;
 pub use virtual_topic::VirtualTopics;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The encoding of each field type. A packet is its fields in order, as declared with [`body!`].
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use hind_model::value::core::{Cursor, put_java, put_simple, read_java};
 
 use super::{Malformed, SimpleString, Version};
@@ -37,6 +37,15 @@ impl<'a> Reader<'a> {
     pub fn slice(&mut self, length: usize) -> Result<Bytes, Malformed> {
         Ok(self.source.slice_ref(self.cursor.take(length)?))
     }
+}
+
+/// Decodes one field outside a packet, and removes it from `from`.
+pub(super) fn take<T: Field>(from: &mut Bytes, version: Version) -> Result<T, Malformed> {
+    let mut reader = Reader::new(from, version, 1);
+    let field = reader.read()?;
+    let length = from.len() - reader.cursor.left();
+    from.advance(length);
+    Ok(field)
 }
 
 /// A large body that the encoder left out of its buffer, so that it is sent without being copied.

@@ -8,8 +8,8 @@ use hind_model::value::core::{
     Cursor, Properties, PropertiesBuilder, Utf16, Value, put_properties, put_simple,
 };
 
-use super::field::{Field, Reader, Writer};
-use super::{Malformed, Uuid};
+use super::field::{Field, Reader, Writer, take};
+use super::{Malformed, Uuid, Version};
 
 /// The message id, in bytes.
 const ID: usize = 8;
@@ -36,6 +36,11 @@ pub struct Head {
 }
 
 impl Head {
+    /// Decodes a head, and removes it from `from`.
+    pub(crate) fn take(from: &mut Bytes) -> Result<Self, Malformed> {
+        take(from, Version::NEWEST)
+    }
+
     /// Validates the bytes after the id. Returns `user_id_at`, `fixed_at` and their length.
     fn check(bytes: &[u8]) -> Result<(u32, u32, usize), Malformed> {
         let mut cursor = Cursor::new(bytes);

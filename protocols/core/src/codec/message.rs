@@ -3,9 +3,9 @@
 
 use bytes::{BufMut, Bytes};
 
-use super::field::{Field, Reader, Writer};
+use super::field::{Field, Reader, Writer, take};
 use super::head::Head;
-use super::{Body, Layout, Malformed};
+use super::{Body, Layout, Malformed, Version};
 
 /// The offsets in a message count from the start of the frame, so they include its length, type and channel.
 const FRAME_HEAD: i32 = 13;
@@ -23,6 +23,11 @@ pub struct Message {
 }
 
 impl Message {
+    /// Decodes a message in the layout of `version`, and removes it from `from`.
+    pub(crate) fn take(from: &mut Bytes, version: Version) -> Result<Self, Malformed> {
+        take(from, version)
+    }
+
     /// Decodes the body according to the message type. An invalid body is [`Body::Opaque`].
     pub fn view(&self) -> Body<'_> {
         Body::of(self.head.kind(), &self.body)

@@ -162,27 +162,31 @@ fn is_plain_text(message: &Message) -> bool {
     message.kind == Kind::Text && !convert::is_compressed(message)
 }
 
-/// Makes a message from MQTT that Artemis has forwarded one from MQTT again. Artemis has only properties for that.
+/// Makes a message from MQTT that Artemis has forwarded one from MQTT again.
 fn restore_publication(message: &mut Message) {
+    if let Some(published) = publication(message)
+        && !published.client_id.is_empty()
+        && message.properties.has_name(is_forwarding_header)
+    {
+        message.published = Some(published);
+        let implied = [MQTT_QOS, MQTT_RETAIN, CONNECTION_CLIENT_ID, ROUTING_TYPE];
+        message.properties = message.properties.without(&implied).finish();
+    }
+}
+
+/// How a message was published over MQTT. Artemis has only properties for that, and old versions none for the client id.
+pub(super) fn publication(message: &Message) -> Option<Published> {
     let properties = &message.properties;
     if message.kind != Kind::Bytes {
-        return;
+        return None;
     }
-    let Some(Value::Int(qos)) = properties.get(MQTT_QOS) else {
-        return;
+    let Value::Int(qos) = properties.get(MQTT_QOS)? else {
+        return None;
     };
-    let qos = u8::try_from(qos).ok().and_then(Qos::from_number);
-    let client_id = properties.text(CONNECTION_CLIENT_ID);
-    if let Some((qos, client_id)) = qos.zip(client_id)
-        && properties.has_name(is_forwarding_header)
-    {
-        message.published = Some(Published {
-            client_id: client_id.into(),
-            qos,
-            retain: properties.get(MQTT_RETAIN) == Some(Value::Boolean(true)),
-            stored: false,
-        });
-        let implied = [MQTT_QOS, MQTT_RETAIN, CONNECTION_CLIENT_ID, ROUTING_TYPE];
-        message.properties = properties.without(&implied).finish();
-    }
+    Some(Published {
+        qos: Qos::from_number(u8::try_from(qos).ok()?)?,
+        client_id: (properties.text(CONNECTION_CLIENT_ID).unwrap_or_default()).into(),
+        retain: properties.get(MQTT_RETAIN) == Some(Value::Boolean(true)),
+        stored: false,
+    })
 }

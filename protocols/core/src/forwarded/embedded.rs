@@ -11,7 +11,8 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use hind_model::message::properties::{FOUND_OUT, is_forwarding_header};
 use hind_model::message::{Message, Properties, Value};
-use hind_model::value::core::{Cursor, DecodeError, put_block, put_properties, put_simple};
+use hind_model::value::amqp::raw;
+use hind_model::value::core::{Cursor, DecodeError, Utf16, put_block, put_properties, put_simple};
 
 use super::Outgoing;
 use crate::codec;
@@ -29,7 +30,7 @@ pub(super) const SIGNATURE: &[u8] = b"EMB";
 const ADDRESS: &str = "_AMQ_AD";
 
 /// The number that begins each of Artemis's layouts.
-mod layout {
+pub(super) mod layout {
     /// Without extra properties and expiration.
     pub const FIRST: u8 = 2;
     /// Without expiration.
@@ -127,49 +128,122 @@ fn write_format_and_address(outgoing: &Outgoing<'_>, out: &mut BytesMut) {
     put_simple(outgoing.address, out);
 }
 
+/// A whole AMQP message as Artemis stores it.
+pub(super) struct Whole<'a> {
+    pub id: i64,
+    pub address: Option<Utf16<'a>>,
+    pub encoding: &'a [u8],
+    pub beside: Beside,
+}
+
+impl<'a> Whole<'a> {
+    /// Reads one, from the number of its layout on.
+    pub fn read(from: &mut Cursor<'a>, text: &mut String) -> Option<Self> {
+        let layout = from.u8().ok()?;
+        let id = from.i64().ok()?;
+        let address = read_format_and_address(from).ok()?;
+        let encoding = from.block().ok()?;
+        let mut beside = Beside::default();
+        match layout {
+            layout::FIRST => {}
+            layout::SECOND | layout::THIRD => beside.extra = read_extra(from, text).ok()?,
+            _ => return None,
+        }
+        if layout == layout::THIRD {
+            beside.expiration = u64::try_from(from.i64().ok()?).ok();
+        }
+        Some(Self {
+            id,
+            address,
+            encoding,
+            beside,
+        })
+    }
+}
+
+/// What Artemis stores of a large AMQP message apart from its file.
+pub(super) struct Large<'a> {
+    pub id: i64,
+    pub is_durable: bool,
+    pub address: Option<Utf16<'a>>,
+    pub beside: Beside,
+    pub index: Index<'a>,
+    /// The broker has changed the sections, and the index has the new ones.
+    pub is_reencoded: bool,
+}
+
+impl<'a> Large<'a> {
+    /// Reads one, from the number of its layout on. Early versions end before the expiration, or after it.
+    pub fn read(from: &mut Cursor<'a>, text: &mut String) -> Option<Self> {
+        from.u8().ok().filter(|it| *it == layout::LARGE)?;
+        let id = from.i64().ok()?;
+        let is_durable = from.bool().ok()?;
+        let address = read_format_and_address(from).ok()?;
+        let extra = read_extra(from, text).ok()?;
+        let index = Index::read(from)?;
+        let expiration = from.i64().ok().and_then(|at| u64::try_from(at).ok());
+        Some(Self {
+            id,
+            is_durable,
+            address,
+            beside: Beside { extra, expiration },
+            index,
+            is_reencoded: from.bool().unwrap_or(false),
+        })
+    }
+}
+
+/// The sections before the body of a large message, and where those in its file end.
+pub(super) struct Index<'a> {
+    /// The header, the annotations, the properties and the application properties. A missing one is empty.
+    pub sections: [&'a [u8]; 4],
+    /// The offset after the header.
+    pub after_header: u64,
+    /// The offset of the body, if there is one.
+    pub body: Option<u64>,
+}
+
+impl<'a> Index<'a> {
+    fn read(from: &mut Cursor<'a>) -> Option<Self> {
+        // Each section follows some offsets and lengths, of which only the last is needed.
+        let mut next = |numbers: usize| {
+            from.take(4 * (numbers - 1)).ok()?;
+            let number = u64::try_from(from.i32().ok()?).ok();
+            let (section, _) = raw::split(from.rest())?;
+            from.take(section.len()).ok()?;
+            Some((number, if section == [raw::NULL] { &[] } else { section }))
+        };
+        let (header_length, header) = next(2)?;
+        let (_, annotations) = next(3)?;
+        let (_, properties) = next(1)?;
+        let (body, application) = next(2)?;
+        Some(Self {
+            sections: [header, annotations, properties, application],
+            after_header: header_length.unwrap_or(0),
+            body,
+        })
+    }
+}
+
 /// Splits a body that begins with [`SIGNATURE`] into the encoding and what is beside it.
 pub(super) fn read_whole(body: &Bytes, text: &mut String) -> Option<(Bytes, Beside)> {
-    let mut from = Cursor::new(body.strip_prefix(SIGNATURE)?);
-    let layout = from.u8().ok()?;
-    from.i64().ok()?;
-    skip_format_and_address(&mut from).ok()?;
-    let encoding = body.slice_ref(from.block().ok()?);
-    let mut beside = Beside::default();
-    match layout {
-        layout::FIRST => {}
-        layout::SECOND | layout::THIRD => beside.extra = read_extra(&mut from, text).ok()?,
-        _ => return None,
-    }
-    if layout == layout::THIRD {
-        beside.expiration = u64::try_from(from.i64().ok()?).ok();
-    }
-    Some((encoding, beside))
+    let whole = Whole::read(&mut Cursor::new(body.strip_prefix(SIGNATURE)?), text)?;
+    Some((body.slice_ref(whole.encoding), whole.beside))
 }
 
 /// Decodes the value of [`INDEX`]. The sections in it are not needed, as the body has them too.
 pub(super) fn read_large(index: &[u8], text: &mut String) -> Option<Beside> {
-    let mut from = Cursor::new(index.strip_prefix(&[layout::LARGE])?);
-    from.take(8 + 1).ok()?;
-    skip_format_and_address(&mut from).ok()?;
-    let extra = read_extra(&mut from, text).ok()?;
-    let expiration = after_sections(from.rest()).and_then(<[u8]>::first_chunk);
-    let expiration = expiration.and_then(|at| u64::try_from(i64::from_be_bytes(*at)).ok());
-    Some(Beside { extra, expiration })
+    Large::read(&mut Cursor::new(index), text).map(|large| large.beside)
 }
 
-/// Skips the header, the annotations, the properties and the application properties, each behind its offsets.
-fn after_sections(index: &[u8]) -> Option<&[u8]> {
-    [2, 3, 1, 2].iter().try_fold(index, |rest, offsets| {
-        Some(hind_model::value::amqp::raw::split(rest.get(4 * offsets..)?)?.1)
-    })
+/// Reads an address that may be null.
+pub(super) fn read_address<'a>(from: &mut Cursor<'a>) -> Result<Option<Utf16<'a>>, DecodeError> {
+    from.bool()?.then(|| Utf16::read(from)).transpose()
 }
 
-fn skip_format_and_address(from: &mut Cursor<'_>) -> Result<(), DecodeError> {
+fn read_format_and_address<'a>(from: &mut Cursor<'a>) -> Result<Option<Utf16<'a>>, DecodeError> {
     from.i64()?;
-    if from.bool()? {
-        from.block()?;
-    }
-    Ok(())
+    read_address(from)
 }
 
 fn read_extra(from: &mut Cursor<'_>, text: &mut String) -> Result<Properties, DecodeError> {

@@ -89,6 +89,13 @@ impl Decoder {
         }
     }
 
+    /// Decodes a frame with a size prefix that holds any structure, in a loose `format`.
+    pub(crate) fn structure<T: Structure>(format: WireFormat, frame: &[u8]) -> Option<T> {
+        let ([.., type_id], fields) = frame.split_first_chunk::<5>()?;
+        let mut state = Self::new(format).state;
+        T::read_fields(*type_id, &mut Reader::new(fields, None, &mut state)).ok()
+    }
+
     /// Takes the next step off the front of `input`, or returns `None` if more input is needed.
     ///
     /// # Errors

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use hind_model::message::Message;
 use hind_model::message::properties::NATIVE_MESSAGE_ID;
 
+use super::header;
 use crate::codec::{MessageId, ProducerId};
 
 /// The first wire format version in which an id has a text of its own.
@@ -43,13 +44,19 @@ fn split_number(text: &str) -> Option<(&str, i64)> {
 ///
 /// A client of another protocol that sends a received message on copies that property, but it sends a new message.
 pub(super) fn of_producer(message: &Message, key: Option<&str>) -> Option<MessageId> {
-    let key = key.filter(|_| message.original.is_none() && message.user_id.as_deref() == key)?;
+    let is_own = || message.user_id.as_deref() == key || is_from_artemis(message);
+    let key = key.filter(|_| message.original.is_none() && is_own())?;
     let (producer, producer_sequence_id) = split_number(key)?;
     Some(MessageId {
         producer_id: Some(parse_producer(producer)?),
         producer_sequence_id,
         ..MessageId::default()
     })
+}
+
+/// Whether Artemis has received the message over OpenWire. It gives such a message a second id, for the other protocols.
+fn is_from_artemis(message: &Message) -> bool {
+    message.properties.get(header::COMMAND_ID).is_some()
 }
 
 /// The id for a consumer: the producer's, or else one that is made from the engine's.
@@ -82,7 +89,9 @@ pub(super) fn for_consumer(
 /// The sender's id for the message. That of AMQP names its type, so that a reply can repeat it as its correlation id.
 fn text(message: &Message) -> Option<Arc<str>> {
     if message.original.is_none() {
-        return message.user_id.clone();
+        let key = message.properties.text(header::MESSAGE_ID);
+        let key = key.filter(|_| is_from_artemis(message));
+        return key.map(Arc::from).or_else(|| message.user_id.clone());
     }
     match message.properties.text(NATIVE_MESSAGE_ID) {
         Some(id) => Some(id.into()),
