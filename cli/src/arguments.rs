@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::commands::{manage, why};
+use crate::commands::{manage, properties, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -30,6 +30,8 @@ pub struct Arguments {
 pub enum Command {
     /// Create a new broker instance.
     Create(Box<create::Arguments>),
+    /// Make an Artemis instance run Hind, after a report of what will differ and what will be imported.
+    Upgrade(Box<upgrade::Arguments>),
     /// Run the broker.
     Run(run::Arguments),
     /// Stop the broker.
@@ -73,6 +75,8 @@ pub enum Command {
     /// Connect to a broker, which the shell's later commands then use by default.
     #[command(hide = true)]
     Connect(Box<shell::ConnectArguments>),
+    /// Export the broker's configuration as a properties file.
+    Properties(properties::Arguments),
     /// Mask a password and print it out.
     Mask(mask::Arguments),
     /// Import messages, or recover a damaged journal.
@@ -268,7 +272,7 @@ mod tests {
 
     #[test]
     fn help_of_an_unknown_group_prints_the_top_help() {
-        let words = ["hind", "help", "upgrade"].map(OsString::from);
+        let words = ["hind", "help", "nosuch"].map(OsString::from);
         assert!(matches!(parse(&words), Request::Help(text) if text.contains("create")));
     }
 }

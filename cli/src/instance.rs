@@ -7,6 +7,7 @@ pub(crate) mod configuration;
 pub(crate) mod default_instance;
 pub(crate) mod directory_tls;
 pub(crate) mod java_properties;
+pub(crate) mod launcher;
 pub(crate) mod profile;
 pub(crate) mod realms;
 pub(crate) mod variables;

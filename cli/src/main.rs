@@ -42,6 +42,8 @@ fn main() -> ExitCode {
 fn perform(command: Command) -> Outcome {
     match command {
         Command::Create(arguments) => commands::create::create(&arguments),
+        Command::Upgrade(arguments) => commands::upgrade::upgrade(&arguments),
+        Command::Properties(arguments) => commands::properties::properties(&arguments),
         Command::Run(arguments) => commands::run::run(&arguments),
         Command::Stop(arguments) => commands::stop::stop(&arguments),
         Command::Kill(arguments) => commands::kill::kill(&arguments),

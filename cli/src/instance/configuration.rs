@@ -16,6 +16,7 @@ use hind_config::security::bootstrap::web::Web;
 use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers};
 use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
 use hind_tls::FileStamp;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::fs;
@@ -175,6 +176,14 @@ impl Configuration {
         })
     }
 
+    /// Like [`Self::examine`], and opens the key stores of the broker and of its web server.
+    pub fn check(instance: &Instance, notes: &mut Vec<Remark>) -> Result<Self, Vec<Remark>> {
+        let configuration = Self::examine(instance, Overrides::default(), notes)?;
+        let web = configuration.web.iter();
+        notes.extend(web.flat_map(|web| web.try_key_stores(instance)));
+        configuration.try_key_stores().map(|()| configuration)
+    }
+
     /// Opens the key stores as a start does: only that shows whether they can be read.
     pub fn try_key_stores(&self) -> Result<(), Vec<Remark>> {
         let settings = &self.loaded.settings;
@@ -207,12 +216,21 @@ pub fn broker_of(
 /// The broker's configuration as the text of a file of broker properties.
 pub fn export(instance: &Instance, path: &Path) -> Result<String, Vec<Remark>> {
     let properties = broker_properties::read(instance, &mut Files::default())?;
+    export_with(&properties, instance, path)
+}
+
+/// As [`export`], with these broker properties instead of the instance's.
+pub fn export_with(
+    properties: &[BrokerProperties],
+    instance: &Instance,
+    path: &Path,
+) -> Result<String, Vec<Remark>> {
     let mut read = |name: &str| {
         let bytes = fs::read(name).map_err(|error| error.to_string())?;
         Ok(decode_xml(&bytes).text)
     };
     let variable = |name: &str| variables::variable(instance, name);
-    hind_config::export(&path.to_string_lossy(), &properties, &mut read, &variable)
+    hind_config::export(&path.to_string_lossy(), properties, &mut read, &variable)
         .map_err(|errors| errors.iter().map(Remark::of_error).collect())
 }
 
@@ -316,6 +334,31 @@ pub fn log_settings(
 impl Remark {
     pub fn is_warning(&self) -> bool {
         self.level == Level::Warn
+    }
+
+    pub fn level_name(&self) -> &'static str {
+        match self.level {
+            Level::Info => "info",
+            Level::Warn => "warn",
+        }
+    }
+
+    /// An error in the output of `--json`.
+    pub fn json(&self) -> Value {
+        json!({
+            "file": self.file,
+            "line": self.line,
+            "column": self.column,
+            "element": self.element,
+            "message": self.text,
+        })
+    }
+
+    /// A note in the output of `--json`.
+    pub fn note_json(&self) -> Value {
+        let mut object = self.json();
+        object["level"] = json!(self.level_name());
+        object
     }
 
     pub fn of_file(path: &Path, error: &FileError) -> Self {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `-Dname=value` words by which an instance's profile defines variables for its configuration files.
 
-mod assignments;
+pub(crate) mod assignments;
 
 use hind_config::properties_file::PropertiesFile;
 use std::fs;
@@ -9,7 +9,7 @@ use std::path::Path;
 
 /// The variables that hold such words; of two definitions the later variable's counts. The first two are read by the JVM
 /// itself, and are where operators for Kubernetes put theirs.
-const SOURCES: [&str; 6] = [
+pub const SOURCES: [&str; 6] = [
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
     "JAVA_ARGS",
@@ -35,13 +35,18 @@ impl Definitions {
     /// For a program that was started without the launcher: the assignments of `etc/artemis.profile`, of which nothing
     /// is executed, and then the environment. Variables that the profile exports are defined too.
     pub fn from_profile(etc: &Path) -> Self {
+        Self::from_text(etc, &text(etc))
+    }
+
+    /// As [`Self::from_profile`], for a profile with this text.
+    pub fn from_text(etc: &Path, text: &str) -> Self {
         let environment = |name: &str| std::env::var(name).ok();
         let from_launcher = |name: &str| match name {
             "ARTEMIS_INSTANCE" => Some(etc.parent()?.to_string_lossy().into_owned()),
             "ARTEMIS_INSTANCE_ETC" => Some(etc.to_string_lossy().into_owned()),
             _ => environment(name),
         };
-        let profile = assignments::read(&text(etc), &from_launcher);
+        let profile = assignments::read(text, &from_launcher);
         let mut definitions = Self(profile.exported().collect());
         for source in SOURCES {
             definitions.take(profile.get(source).unwrap_or_default());

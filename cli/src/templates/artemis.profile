@@ -1,4 +1,4 @@
-# Written by `create`; read by bin/artemis before `run`, `check` and `perf-journal`.
+# Written by `create`; read by bin/artemis before `run`, `check`, `perf-journal`, `properties` and `upgrade`.
 
 ARTEMIS_HOME=@{home}
 ARTEMIS_INSTANCE=@{instance}

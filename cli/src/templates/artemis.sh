@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Written by `create`: runs a command for this instance.
+# Written by `create` or `upgrade`: runs a command for this instance.
 
 if [ -z "$ARTEMIS_INSTANCE" ]; then
     # This script may have been reached by links.
@@ -20,7 +20,7 @@ ARTEMIS_INSTANCE_ETC=@{etc}
 if [ -z "$ARTEMIS_PROFILE" ]; then
     case "$1" in
         # commands that read broker.xml as the broker reads it
-        run | check | perf-journal) ARTEMIS_PROFILE='artemis.profile' ;;
+        run | check | perf-journal | properties | upgrade) ARTEMIS_PROFILE='artemis.profile' ;;
         *) ARTEMIS_PROFILE='artemis-utility.profile' ;;
     esac
 fi

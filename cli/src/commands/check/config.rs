@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration::{self, Configuration, Files, Overrides, Remark};
+use crate::instance::configuration::{self, Configuration, Files, Remark};
 use crate::instance::{self, Instance};
 use crate::{json, print_line};
 use hind_acceptors::startup::global_max_size::GlobalMaxSize;
-use hind_config::{Effective, Level};
+use hind_config::Effective;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
@@ -56,7 +56,7 @@ pub fn config(arguments: &Arguments) -> Outcome {
         };
     }
     for note in &report.notes {
-        print_line!("{}: {note}", word(note.level));
+        print_line!("{}: {note}", note.level_name());
     }
     if arguments.print_effective {
         for value in &report.effective {
@@ -85,15 +85,7 @@ impl Report {
     fn of(path: &Path) -> Result<Self, Failure> {
         let mut report = Self::default();
         let result = if path.is_dir() {
-            let instance = Instance::at(path)?;
-            Configuration::examine(&instance, Overrides::default(), &mut report.notes).and_then(
-                |it| {
-                    report
-                        .notes
-                        .extend(it.web.iter().flat_map(|web| web.try_key_stores(&instance)));
-                    it.try_key_stores().map(|()| it.loaded)
-                },
-            )
+            Configuration::check(&Instance::at(path)?, &mut report.notes).map(|it| it.loaded)
         } else {
             configuration::broker_of(None, path, &mut Files::default(), &mut report.notes)
         };
@@ -107,13 +99,8 @@ impl Report {
     }
 
     fn json(&self, valid: bool, with_effective: bool) -> Value {
-        let errors: Value = self.errors.iter().map(remark_json).collect();
-        let notes = self.notes.iter().map(|note| {
-            let mut object = remark_json(note);
-            object["level"] = json!(word(note.level));
-            object
-        });
-        let notes: Value = notes.collect();
+        let errors: Value = self.errors.iter().map(Remark::json).collect();
+        let notes: Value = self.notes.iter().map(Remark::note_json).collect();
         let mut report = json!({"valid": valid, "errors": errors, "notes": notes});
         if with_effective {
             let values = self.effective.iter().map(|value| {
@@ -122,22 +109,5 @@ json!({"name": value.name, "value": value.value, "origin": value.origin.to_strin
             report["effective"] = values.collect();
         }
         report
-    }
-}
-
-fn remark_json(remark: &Remark) -> Value {
-    json!({
-        "file": remark.file,
-        "line": remark.line,
-        "column": remark.column,
-        "element": remark.element,
-        "message": remark.text,
-    })
-}
-
-fn word(level: Level) -> &'static str {
-    match level {
-        Level::Info => "info",
-        Level::Warn => "warn",
     }
 }

@@ -6,7 +6,7 @@ use super::broker_xml::broker_xml;
 use super::plan::Plan;
 use crate::commands::mask;
 use crate::failure::Failure;
-use crate::instance::variables;
+use crate::instance::{launcher, variables};
 use crate::template::{fill, quoted, shell, xml};
 use hind_config::security::users::UserFiles;
 use std::path::PathBuf;
@@ -42,11 +42,8 @@ pub fn files(plan: &Plan<'_>) -> Result<Vec<NewFile>, Failure> {
     let (users, roles) = user_files(plan)?;
     Ok(vec![
         etc("login.config", login_config(plan), Kind::Text),
-        bin("artemis", launcher(plan)?),
-        bin(
-            "artemis-service",
-            include_str!("../../templates/artemis-service.sh").to_owned(),
-        ),
+        bin("artemis", launcher::text(&plan.arguments.place.etc)?),
+        bin("artemis-service", launcher::SERVICE.to_owned()),
         etc(
             "broker.xml",
             broker_xml(plan),
@@ -106,22 +103,6 @@ fn login_config(plan: &Plan<'_>) -> String {
         include_str!("../../templates/login.config"),
         &[("flag", flag), ("guest", guest)],
     )
-}
-
-fn launcher(plan: &Plan<'_>) -> Result<String, Failure> {
-    let program = std::env::current_exe()
-        .map_err(|error| Failure::new(format!("cannot find this program's own path: {error}")))?;
-    let written = &plan.arguments.place.etc;
-    let etc = if written.starts_with('/') {
-        shell(written)
-    } else {
-        format!("\"$ARTEMIS_INSTANCE\"/{}", shell(written))
-    };
-    let values = [
-        ("etc", etc.as_str()),
-        ("program", &shell(&program.to_string_lossy())),
-    ];
-    Ok(fill(include_str!("../../templates/artemis.sh"), &values))
 }
 
 fn bootstrap(plan: &Plan<'_>) -> Result<String, Failure> {

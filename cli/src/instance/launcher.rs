@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The texts of an instance's `bin/artemis` and `bin/artemis-service`.
+
+use crate::failure::Failure;
+use crate::template::{fill, shell};
+use std::path::PathBuf;
+
+/// `bin/artemis-service`.
+pub const SERVICE: &str = include_str!("../templates/artemis-service.sh");
+
+/// `bin/artemis` for this program. A relative `etc` folder is relative to the instance.
+pub fn text(etc: &str) -> Result<String, Failure> {
+    let etc = if etc.starts_with('/') {
+        shell(etc)
+    } else {
+        format!("\"$ARTEMIS_INSTANCE\"/{}", shell(etc))
+    };
+    let values = [
+        ("etc", etc.as_str()),
+        ("program", &shell(&program()?.to_string_lossy())),
+    ];
+    Ok(fill(include_str!("../templates/artemis.sh"), &values))
+}
+
+/// The program that the launcher starts.
+pub fn program() -> Result<PathBuf, Failure> {
+    std::env::current_exe()
+        .map_err(|error| Failure::new(format!("cannot find this program's own path: {error}")))
+}
