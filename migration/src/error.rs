@@ -16,6 +16,21 @@ pub struct Unreadable {
     pub what: String,
 }
 
+impl Unreadable {
+    pub(crate) fn at(file: &FileName, offset: u64, what: impl Into<String>) -> Self {
+        let (file, what) = (file.clone(), what.into());
+        Self { file, offset, what }
+    }
+
+    /// The warning for an incomplete record at this place, which ends its file.
+    pub(crate) fn torn_tail(&self) -> String {
+        format!(
+            "{} ends with an incomplete record at offset {}, as after a crash; it is ignored, as Artemis would.",
+            self.file, self.offset
+        )
+    }
+}
+
 impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, offset {}: {}", self.file, self.offset, self.what)

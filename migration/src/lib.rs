@@ -3,10 +3,19 @@
 //!
 //! The crate is pure: the host supplies the files as a [`Source`], and stores the result as a [`Sink`].
 
+mod bindings;
+mod branches;
+mod context;
+mod duplicate_ids;
 mod error;
+mod fields;
 mod import;
+mod journal;
 pub mod message;
 pub mod mqtt;
+mod paging;
+mod queues;
+mod references;
 pub mod settings;
 mod sink;
 mod source;

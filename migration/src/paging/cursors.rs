@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What the journal knows of pages: which paged messages are consumed, and which transactions have committed.
+
+use hind_model::id::QueueId;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::Error;
+use crate::context::Context;
+use crate::fields::Fields;
+use crate::journal::{Item, Journal, kind};
+
+/// A paged message on a queue.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct Position {
+    pub queue: QueueId,
+    pub page: u64,
+    pub index: i32,
+}
+
+impl Position {
+    pub fn read(mut from: Fields<'_>) -> Option<Self> {
+        Some(Self {
+            queue: QueueId(from.u64()?),
+            page: from.u64()?,
+            index: from.i32()?,
+        })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Cursors {
+    acknowledged: FxHashSet<Position>,
+    /// The pages that a queue has consumed entirely.
+    complete: FxHashSet<(QueueId, u64)>,
+    /// The committed transactions, with the number of their references that are not consumed.
+    transactions: FxHashMap<u64, i64>,
+}
+
+impl Cursors {
+    pub fn read(cx: &mut Context<'_>, journal: &Journal) -> Result<Self, Error> {
+        let mut cursors = Self::default();
+        for item in &journal.items {
+            if cursors.apply(item).is_none() {
+                cx.skip(journal.malformed(item))?;
+            }
+        }
+        Ok(cursors)
+    }
+
+    fn apply(&mut self, item: &Item) -> Option<()> {
+        let mut from = item.fields();
+        match item.kind {
+            kind::PAGE_ACKNOWLEDGE => drop(self.acknowledged.insert(Position::read(from)?)),
+            kind::PAGE_COMPLETE => {
+                let Position { queue, page, .. } = Position::read(from)?;
+                self.complete.insert((queue, page));
+            }
+            kind::PAGE_TRANSACTION => {
+                let (id, references) = (from.u64()?, i64::from(from.i32()?));
+                if !item.is_update {
+                    self.transactions.insert(id, references);
+                } else if let Some(left) = self.transactions.get_mut(&id) {
+                    *left -= references;
+                }
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    pub fn is_complete(&self, queue: QueueId, page: u64) -> bool {
+        self.complete.contains(&(queue, page))
+    }
+
+    pub fn is_consumed(&self, at: Position) -> bool {
+        self.is_complete(at.queue, at.page) || self.acknowledged.contains(&at)
+    }
+
+    /// Whether the transaction has committed and has messages left. Artemis ignores the paged messages of any other.
+    pub fn has_messages(&self, transaction: u64) -> bool {
+        self.transactions
+            .get(&transaction)
+            .is_some_and(|left| *left > 0)
+    }
+}
