@@ -11,7 +11,7 @@ mod address;
 mod audit;
 mod bridge;
 mod broadcast_group;
-mod broker;
+pub(crate) mod broker;
 mod bulk_operation;
 mod cluster_connection;
 pub(crate) mod details;

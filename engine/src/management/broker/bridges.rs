@@ -20,9 +20,9 @@ use crate::storage::record::SettingKind;
 use crate::turn::Turn;
 
 /// A bridge is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
-const KIND: SettingKind = SettingKind::Security;
+pub(crate) const KIND: SettingKind = SettingKind::Security;
 /// What precedes a bridge's name in its record.
-const PREFIX: &str = "\0bridge\0";
+pub(crate) const PREFIX: &str = "\0bridge\0";
 
 /// Management creates no bridge beyond this many connections of Core bridges.
 const BRIDGES_MAX: usize = 1_000;

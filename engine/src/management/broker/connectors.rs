@@ -13,9 +13,9 @@ use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::storage::record::SettingKind;
 
 /// A connector is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
-const KIND: SettingKind = SettingKind::Security;
+pub(crate) const KIND: SettingKind = SettingKind::Security;
 /// What precedes a connector's name in its record.
-const PREFIX: &str = "\0connector\0";
+pub(crate) const PREFIX: &str = "\0connector\0";
 
 const DEFAULT_PORT: u16 = 61616;
 /// The maximum length of a name and of a URL.
@@ -95,7 +95,7 @@ fn name_of(connector: &Json) -> &str {
 }
 
 /// Parses `tcp://HOST[:PORT][?NAME=VALUE;…]`.
-fn parse(name: &str, url: &str) -> Option<Connector> {
+pub(crate) fn parse(name: &str, url: &str) -> Option<Connector> {
     let rest = url.trim().strip_prefix("tcp://")?;
     let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
     let address = address.trim_end_matches('/');

@@ -3,9 +3,9 @@
 
 mod addresses;
 mod attributes;
-mod bridges;
+pub(crate) mod bridges;
 mod clients;
-mod connectors;
+pub(crate) mod connectors;
 mod diverts;
 mod instance;
 mod locks;

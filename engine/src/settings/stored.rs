@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Builds the records of run-time settings outside a running broker, for an import.
+//!
+//! The engine passes over a stored setting that it cannot parse, so each function checks its input as the engine will.
+
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::ha::connector::Connector;
+use hind_model::id::SettingId;
+use hind_model::json::Json;
+use hind_model::selector::Selector;
+use hind_model::settings::ClusterSettings;
+
+use super::bridge_json::{self, References};
+use super::{address_json, divert_json, security_json};
+use crate::bridge::group_name;
+use crate::failure::Failure;
+use crate::management::broker::{bridges, connectors};
+use crate::state::cluster_entries::{Entry, Table};
+use crate::storage::record::{Record, SettingKind, SettingRecord};
+
+fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record {
+    Record::Setting(SettingRecord {
+        id,
+        kind,
+        name: name.into(),
+        text: value.to_string().into(),
+    })
+}
+
+fn reason(failure: Failure) -> String {
+    failure.0.unwrap_or_default()
+}
+
+/// The address settings of a match, from the JSON of `addAddressSettings`: their record and their meaning.
+///
+/// # Errors
+/// The reason for which the engine would ignore them.
+pub fn address(
+    id: SettingId,
+    pattern: &str,
+    json: &Json,
+) -> Result<(Record, AddressSettingsOverrides), String> {
+    let settings = address_json::parse(&json.to_string()).map_err(reason)?;
+    Ok((record(id, SettingKind::Address, pattern, json), settings))
+}
+
+/// The security settings of a match, from comma-separated roles in the order of the parameters of `addSecuritySettings`.
+pub fn security<'a>(
+    id: SettingId,
+    pattern: &str,
+    roles: impl Iterator<Item = Option<&'a str>>,
+) -> Record {
+    let json = security_json::of_lists(roles);
+    record(id, SettingKind::Security, pattern, &json)
+}
+
+/// A divert, from the JSON of `createDivert`.
+///
+/// # Errors
+/// The reason for which the engine would not deploy it.
+pub fn divert(id: SettingId, json: &Json) -> Result<Record, String> {
+    let divert = divert_json::parse(&json.to_string()).map_err(reason)?;
+    Selector::parse(&divert.filter).map_err(|error| format!("its filter is invalid: {error}"))?;
+    let json = divert_json::to_json(&divert);
+    Ok(record(id, SettingKind::Divert, &divert.name, &json))
+}
+
+/// A connector and its record; `None` unless the URL is `tcp://HOST[:PORT][?NAME=VALUE;…]`.
+pub fn connector(id: SettingId, name: &str, url: &str) -> Option<(Record, Connector)> {
+    let connector = connectors::parse(name, url)?;
+    let name = [connectors::PREFIX, name].concat();
+    Some((record(id, connectors::KIND, &name, &url.into()), connector))
+}
+
+/// A bridge, from the JSON of `createBridge`. `added` are the connectors that management has added.
+///
+/// # Errors
+/// The reason for which the engine would not deploy it.
+pub fn bridge(
+    id: SettingId,
+    json: &Json,
+    cluster: &ClusterSettings,
+    added: &[Connector],
+) -> Result<Record, String> {
+    let references = References {
+        connector: &|name| {
+            let mut all = added.iter().chain(&cluster.connectors);
+            all.find(|it| it.name == name).cloned()
+        },
+        discovery_group: &|name| {
+            let mut groups = cluster.discovery_groups.iter();
+            groups.find(|it| group_name(it) == Some(name)).cloned()
+        },
+        cluster,
+    };
+    let bridge = bridge_json::parse(json, &references)?;
+    let name = [bridges::PREFIX, &bridge.name].concat();
+    Ok(record(id, bridges::KIND, &name, &json.to_string().into()))
+}
+
+/// A decision of the `LOCAL` grouping handler at `time`, ms since 1970. `key` is a group id, a dot and a routing name.
+pub fn group(id: SettingId, key: &str, cluster_name: &str, time: u64) -> Record {
+    let entry = Entry {
+        id,
+        table: Table::Groups,
+        key: key.into(),
+        time,
+        value: cluster_name.into(),
+    };
+    entry.record()
+}
