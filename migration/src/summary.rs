@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use crate::error::Unreadable;
+use crate::settings::User;
 
 /// The result of an import.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -14,6 +15,8 @@ pub struct Summary {
     pub counts: Vec<(&'static str, u64)>,
     /// What was read and is not imported, or not in full: one sentence each, with the consequence.
     pub warnings: Vec<String>,
+    /// The users of the basic security manager. The host stores them before it completes the import.
+    pub users: Vec<User>,
     /// The first of the unreadable records that were skipped.
     pub skipped: Vec<Unreadable>,
     /// The number of all of them.
