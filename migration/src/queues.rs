@@ -49,7 +49,8 @@ impl Queues {
     /// Stores the addresses and queues. Ids from `cx.next_id` on are new.
     pub fn store(cx: &mut Context<'_>, bindings: &Bindings) -> Result<Self, Error> {
         let first_new_id = cx.next_id;
-        let (mut by_id, mut mqtt) = (BTreeMap::new(), Mqtt::default());
+        let names = bindings.queues.values().map(|(it, _)| it.name.clone());
+        let (mut by_id, mut mqtt) = (BTreeMap::new(), Mqtt::new(cx.options, names));
         for address in bindings.addresses.values() {
             if !is_internal(&address.name) {
                 cx.sink.record(Record::Address(address.clone()))?;
@@ -59,7 +60,7 @@ impl Queues {
         for (record, address) in bindings.queues.values() {
             let (mut record, is_mqtt_state) = (record.clone(), is_internal(address));
             if !is_mqtt_state {
-                mqtt.queue(&mut record, address, cx.options);
+                mqtt.queue(&mut record, address);
                 cx.sink.record(Record::Queue(record.clone()))?;
             }
             if record.name.starts_with(MIRROR_PREFIX) {

@@ -50,7 +50,7 @@ pub(crate) fn is_packet_cache(name: &str, internal_prefix: &str) -> bool {
 }
 
 /// Collects the MQTT state of a broker.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Mqtt {
     internal_prefix: Arc<str>,
     queues: Queues,
@@ -68,12 +68,15 @@ impl Mqtt {
         Self {
             internal_prefix: options.settings.cluster.internal_prefix.clone(),
             queues: Queues::new(options.settings.wildcard, queues.into_iter().collect()),
-            ..Self::default()
+            sessions: BTreeMap::new(),
+            packets: Packets::default(),
+            retained: BTreeMap::new(),
+            strays: 0,
         }
     }
 
     /// Notes an imported queue of `address`. The queue of a subscription is given the name and filter that Hind expects.
-    pub fn queue(&mut self, queue: &mut QueueRecord, address: &str, _options: &Options) {
+    pub fn queue(&mut self, queue: &mut QueueRecord, address: &str) {
         self.queues.add(queue, address);
     }
 
