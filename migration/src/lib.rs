@@ -3,6 +3,7 @@
 //!
 //! The crate is pure: the host supplies the files as a [`Source`], and stores the result as a [`Sink`].
 
+mod activity;
 mod bindings;
 mod branches;
 mod context;
@@ -21,6 +22,7 @@ mod sink;
 mod source;
 mod summary;
 
+pub use activity::Activity;
 pub use error::{Error, Unreadable};
 pub use import::{Options, import};
 pub use sink::{Progress, Sink};

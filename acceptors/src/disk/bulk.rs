@@ -42,10 +42,9 @@ impl Bulk {
     /// Opens the directories of a broker with persistence. They need not exist yet.
     ///
     /// # Errors
-    /// One cannot be read, or holds files of another broker.
+    /// One cannot be read, or holds files of Artemis that are not imported.
     pub fn open(directories: &Directories) -> io::Result<Self> {
-        foreign::refuse_pages(&directories.paging)?;
-        foreign::refuse_bodies(&directories.large_messages)?;
+        foreign::refuse_bulk(directories)?;
         Ok(Self::new(directories, false, Self::IDLE))
     }
 
@@ -55,8 +54,7 @@ impl Bulk {
     /// # Errors
     /// As [`Bulk::open`].
     pub fn open_shared(directories: &Directories) -> io::Result<Self> {
-        foreign::refuse_pages(&directories.paging)?;
-        foreign::refuse_bodies(&directories.large_messages)?;
+        foreign::refuse_bulk(directories)?;
         Ok(Self::new(directories, false, 0))
     }
 
@@ -64,10 +62,8 @@ impl Bulk {
     /// process are deleted.
     ///
     /// # Errors
-    /// As [`Bulk::open`].
+    /// None at present: Artemis's files are left alone, as Artemis without persistence would not read them either.
     pub fn temporary(directories: &Directories) -> io::Result<Self> {
-        foreign::refuse_pages(&directories.paging)?;
-        foreign::refuse_bodies(&directories.large_messages)?;
         Ok(Self::new(directories, true, Self::IDLE))
     }
 

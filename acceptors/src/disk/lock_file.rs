@@ -142,6 +142,24 @@ impl LockFile {
         }
     }
 
+    /// If a process holds an exclusive record lock on the file at `path`, as Artemis does: a sentence that names it.
+    pub(crate) fn exclusive_holder(path: &Path) -> Option<String> {
+        let file = File::open(path).ok()?;
+        let mut lock = whole_file(libc::F_RDLCK);
+        fcntl(&file, FcntlArg::F_OFD_GETLK(&mut lock)).ok()?;
+        (libc::c_int::from(lock.l_type) != libc::F_UNLCK).then(|| locked_by(&file, path))
+    }
+
+    /// The state byte and the node id in the `server.lock` at `path`, if Artemis has written them.
+    pub(crate) fn artemis_content(path: &Path) -> io::Result<Option<(u8, [u8; 16])>> {
+        let content = match fs::read(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            content => content.map_err(super::foreign::named("read", path))?,
+        };
+        let parts = content.split_first_chunk::<3>();
+        Ok(parts.and_then(|([state, ..], id)| Some((*state, id.try_into().ok()?))))
+    }
+
     /// Whether the file at `path` is the one that is locked.
     ///
     /// # Errors
@@ -205,14 +223,17 @@ fn open(path: &Path) -> io::Result<File> {
 
 /// Takes an OFD lock of this kind on the whole file, without waiting.
 fn lock_records(file: &File, kind: libc::c_int) -> nix::Result<()> {
-    let whole = libc::flock {
+    fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop)
+}
+
+fn whole_file(kind: libc::c_int) -> libc::flock {
+    libc::flock {
         l_type: kind as libc::c_short,
         l_whence: libc::SEEK_SET as libc::c_short,
         l_start: 0,
         l_len: 0,
         l_pid: 0,
-    };
-    fcntl(file, FcntlArg::F_OFD_SETLK(&whole)).map(drop)
+    }
 }
 
 fn locked_by(file: &File, path: &Path) -> String {

@@ -13,9 +13,10 @@ pub(crate) mod data_directory;
 pub mod fence;
 pub mod file_pool;
 pub mod folder;
-mod foreign;
+pub(crate) mod foreign;
 pub mod group_commit;
 mod idle;
+pub(crate) mod import_marker;
 pub mod lock_file;
 mod manifest;
 pub mod options;
@@ -114,9 +115,17 @@ impl Disk {
     /// Opens the journal directory, which must exist and be locked by the caller.
     ///
     /// # Errors
-    /// It cannot be read, or holds the files of another broker.
+    /// It cannot be read, or holds files of Artemis that are not imported.
     pub fn open(directories: &Directories, options: JournalOptions) -> io::Result<Self> {
-        Self::refuse_foreign(directories)?;
+        foreign::refuse_journals(directories)?;
+        Self::open_unchecked(directories, options)
+    }
+
+    /// As [`Disk::open`], whatever files of Artemis there are.
+    pub(crate) fn open_unchecked(
+        directories: &Directories,
+        options: JournalOptions,
+    ) -> io::Result<Self> {
         let path = directories.journal.clone();
         let pool = FilePool::open(
             &path,

@@ -8,16 +8,10 @@ use std::path::Path;
 use hind_engine::storage::Manifest;
 use hind_engine::storage::request::Segment;
 
-use super::{Disk, During, Fault, foreign};
+use super::{Disk, During, Fault};
 use crate::disk::options::{Directories, JournalOptions};
 
 impl Disk {
-    /// Refuses directories with files of Artemis, before a fence changes anything in them.
-    pub(crate) fn refuse_foreign(directories: &Directories) -> io::Result<()> {
-        foreign::refuse_journal(&directories.journal, "activemq-data-", ".amq")?;
-        foreign::refuse_journal(&directories.bindings, "activemq-bindings-", ".bindings")
-    }
-
     /// Opens the journal directory of a shared store, behind its [`Fence`](crate::disk::fence::Fence).
     ///
     /// No file that a former holder may have open is used again: unfinished files are deleted now, and existing segments

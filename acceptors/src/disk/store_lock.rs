@@ -4,6 +4,8 @@
 //! The active broker locks `server.lock` and writes its [`Signature`] into it. Each broker also locks `primary.lock` or
 //! `backup.lock` while it runs, and writes its address there. So the active broker sees when the other one has started, and
 //! a stale file cannot pretend that.
+//!
+//! In an imported store `server.lock` keeps Artemis's node id. It is still locked, but the signature is in `hind-store.lock`.
 
 use std::fs;
 use std::io;
@@ -28,6 +30,9 @@ const CHECK_PERIOD: Duration = Duration::from_millis(250);
 /// How long a broker does not try a lock that it has released.
 const RELEASE_PAUSE: Duration = Duration::from_millis(500);
 
+/// The file with the signature in a store that was imported from Artemis.
+pub(crate) const IMPORTED_STORE: &str = "hind-store.lock";
+
 /// One broker's handle on the lock of a shared store.
 #[derive(Debug)]
 pub struct StoreLock {
@@ -46,6 +51,8 @@ struct State {
     role: Option<LockFile>,
     /// The lock of the store.
     store: Option<LockFile>,
+    /// Beside it in an imported store: the lock of `server.lock`.
+    _server: Option<LockFile>,
     /// The node has decided to keep the store's lock.
     kept: bool,
     /// The signature that this broker wrote into the lock file.
@@ -78,9 +85,10 @@ impl State {
 impl StoreLock {
     /// The lock on this journal directory, which must exist. It is not tried before [`StoreLock::monitor`].
     pub fn new(directory: &Path, primary: bool, address: Option<Arc<str>>) -> Self {
+        let imported = Some(directory.join(IMPORTED_STORE)).filter(|it| it.exists());
         Self {
             directory: directory.to_owned(),
-            store_path: directory.join(LockFile::NAME),
+            store_path: imported.unwrap_or_else(|| directory.join(LockFile::NAME)),
             primary,
             address,
             state: Mutex::default(),
@@ -156,8 +164,8 @@ impl StoreLock {
         if state.role.is_none() {
             return Some(StoreEvent::Held(now, signature()));
         }
-        match LockFile::lock_journal(&self.directory) {
-            Ok(lock) => {
+        match self.lock_store() {
+            Ok((lock, server)) => {
                 // If it cannot be read, the lock is released and tried again.
                 let mut buffer = [0; 4096];
                 let content = lock
@@ -166,7 +174,7 @@ impl StoreLock {
                     .ok()?;
                 // Artemis leaves a binary node id in the file.
                 let signature = str::from_utf8(content).map(parse).unwrap_or_default();
-                state.store = Some(lock);
+                (state.store, state._server) = (Some(lock), server);
                 Some(StoreEvent::Locked(signature, self.other()))
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
@@ -177,6 +185,15 @@ impl StoreLock {
                 self.warn_if_unavailable(&error);
                 None
             }
+        }
+    }
+
+    /// The lock of the file with the signature, and that of `server.lock` if it is another.
+    fn lock_store(&self) -> io::Result<(LockFile, Option<LockFile>)> {
+        let server = LockFile::lock_journal(&self.directory)?;
+        match self.store_path.ends_with(LockFile::NAME) {
+            true => Ok((server, None)),
+            false => Ok((LockFile::lock_at(&self.store_path)?, Some(server))),
         }
     }
 
@@ -243,7 +260,7 @@ impl StoreLock {
     /// Releases a lock that the node has declined.
     pub fn release(&self) {
         let mut state = self.state.lock();
-        state.store = None;
+        (state.store, state._server) = (None, None);
         state.is_released = true;
     }
 

@@ -1,13 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a start would do with the Artemis data of an instance, found without writing anything.
 
+use std::fmt::Display;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+use std::sync::atomic::AtomicBool;
 
 use hind_config::Settings;
+use hind_ha::identity::NodeId;
 use hind_migration::{Progress, Summary};
 
-use super::ImportOptions;
+use super::claim::Claim;
+use super::plan::Pending;
+use super::writer::Pass;
+use super::{Decision, ImportOptions, Space, running};
+use crate::disk::import_marker::{Marker, Stage};
+use crate::options::Directories;
+use crate::startup::assembly;
 
 /// The result of [`survey`].
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,30 +51,89 @@ pub enum Plan {
     Refuse,
 }
 
-/// The space on one file system.
-#[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
-pub struct Space {
-    /// A data directory on it.
-    pub directory: PathBuf,
-    /// The bytes that the import writes there.
-    pub needed: u64,
-    /// The bytes that are free.
-    pub free: u64,
-    /// Whether `max-disk-usage` or `min-disk-free` would block producers afterwards.
-    pub blocks_producers: bool,
-}
-
 /// Reads the data of the broker that these settings describe, and creates no file. Relative directories are seen from
 /// `instance`.
 ///
 /// # Errors
 /// A directory cannot be read.
 pub fn survey(
-    _settings: &Settings,
-    _instance: &Path,
-    _options: ImportOptions,
-    _progress: &mut dyn FnMut(Progress),
+    settings: &Settings,
+    instance: &Path,
+    choices: ImportOptions,
+    progress: &mut dyn FnMut(Progress),
 ) -> io::Result<Survey> {
-    Err(io::Error::other("not written yet"))
+    let directories = &assembly::directories(settings, instance);
+    let mut survey = Survey {
+        running: running::any_broker(instance, directories),
+        node_id: Claim::read(directories)?.node.map(|it| it.to_string()),
+        plan: Plan::Nothing,
+        reason: String::new(),
+        space: Vec::new(),
+        summary: None,
+    };
+    let decided = Pending::find(settings, directories).and_then(|pending| {
+        pending
+            .map(|it| it.decide(settings, choices.importer))
+            .transpose()
+    });
+    (survey.plan, survey.reason) = match decided {
+        Ok(None) => (Plan::Nothing, why_nothing(settings, directories)?.to_owned()),
+        Ok(Some(Some(Decision::Import(reason)))) => (Plan::Import, reason),
+        Ok(Some(Some(Decision::Replicate(_, reason)))) => (Plan::Replicate, reason),
+        Ok(Some(None)) => (
+            Plan::AskPeer,
+            "Start both brokers of the pair with Hind, in any order. The one that was active last imports its data, and the \
+             other one replicates from it."
+                .to_owned(),
+        ),
+        Err(refusal) => (Plan::Refuse, sentence(&refusal)),
+    };
+    if survey.running.is_some() || !matches!(survey.plan, Plan::Import | Plan::AskPeer) {
+        return Ok(survey);
+    }
+    let pass = Pass {
+        settings,
+        directories,
+        choices,
+        stopping: &AtomicBool::new(false),
+    };
+    let summary = match pass.run(NodeId::NONE, None, progress) {
+        Ok((summary, sizes)) => {
+            survey.space = sizes.on_disks(settings, directories)?;
+            Ok(summary)
+        }
+        Err(error) => Err(sentence(&error)),
+    };
+    let shortage = survey.space.iter().find_map(Space::shortage);
+    let obstacle = summary
+        .as_ref()
+        .err()
+        .cloned()
+        .or(shortage.map(|it| sentence(&it)));
+    if let Some(reason) = obstacle.filter(|_| survey.plan == Plan::Import) {
+        (survey.plan, survey.reason) = (Plan::Refuse, reason);
+    }
+    survey.summary = Some(summary);
+    Ok(survey)
+}
+
+fn why_nothing(settings: &Settings, directories: &Directories) -> io::Result<&'static str> {
+    Ok(
+        match Marker::read(&directories.journal)?.map(|it| it.stage) {
+            _ if !settings.persistence_enabled => {
+                "persistence-enabled is false, so nothing is imported."
+            }
+            Some(Stage::LeftAside) => "Artemis's data was imported by this broker's peer.",
+            Some(_) => "Artemis's data is imported already.",
+            None => "There is no data of Artemis.",
+        },
+    )
+}
+
+fn sentence(text: &dyn Display) -> String {
+    let mut text = format!("{text}.");
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text
 }

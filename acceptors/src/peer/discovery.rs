@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 const DATAGRAM_MAX: usize = 65_536;
 
 /// A new name for a broker's announcements, by which it tells its own from those of others.
-pub(super) fn broadcast_name() -> String {
+pub(crate) fn broadcast_name() -> String {
     // A node without randomness does not start at all.
     format!("{:032x}", entropy::node_seed().unwrap_or_default())
 }

@@ -258,7 +258,8 @@ impl Peers {
     }
 }
 
-async fn greeting(socket: &mut Socket, read: &mut BytesMut) -> Option<Greeting> {
+/// Reads the greeting that a link begins with.
+pub(crate) async fn greeting(socket: &mut Socket, read: &mut BytesMut) -> Option<Greeting> {
     loop {
         if let Some(greeting) = Greeting::take(read).ok()? {
             return Some(greeting);

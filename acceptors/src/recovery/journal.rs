@@ -177,6 +177,8 @@ impl Journal {
         }
         fs::create_dir(&unfinished)?;
         let there = Directories {
+            // Artemis's bindings are accepted only beside the journal that they were imported into.
+            bindings: unfinished.clone(),
             journal: unfinished,
             ..directories.clone()
         };

@@ -18,6 +18,7 @@ use crate::disk::bulk::{self, Bulk, BulkQueue};
 use crate::disk::data_directory;
 use crate::disk::fence::Fence;
 use crate::disk::file_pool::FilePool;
+use crate::disk::foreign;
 use crate::disk::group_commit::{self, DiskQueue, Executor};
 use crate::disk::lock_file::LockFile;
 use crate::disk::pace::Pace;
@@ -149,7 +150,7 @@ impl Disks {
         prepare(&directories.bindings, directories.create_bindings)?;
         let unopened = failing("the journal cannot be opened");
         match store {
-            Some(_) => Disk::refuse_foreign(directories).map_err(&unopened)?,
+            Some(_) => foreign::refuse_journals(directories).map_err(&unopened)?,
             None => opened.locks = lock(options)?,
         }
         prepare(&directories.paging, true)?;

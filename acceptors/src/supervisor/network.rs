@@ -36,7 +36,8 @@ pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bo
     })
 }
 
-async fn until_stop_marker(options: &BrokerOptions) {
+/// Waits for a marker file that asks the broker to exit.
+pub(crate) async fn until_stop_marker(options: &BrokerOptions) {
     let Some(directory) = &options.marker_directory else {
         return std::future::pending().await;
     };

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `run`: loads an instance's configuration and runs the broker until it stops.
 
+mod import;
 mod log;
 mod management;
 mod reload;
@@ -46,6 +47,8 @@ pub struct Arguments {
     pub log_format: LogFormat,
     #[command(flatten)]
     pub folders: FolderArguments,
+    #[command(flatten)]
+    import: import::ImportArguments,
     /// Comma-separated files of broker properties. A path that ends in / means all .properties and .json files of that
     /// directory. Default: etc/broker.properties of the instance, if it exists.
     #[arg(long)]
@@ -128,6 +131,17 @@ pub fn run(arguments: &Arguments) -> Outcome {
         .transpose()?;
     options.web_server = web.as_ref().map(WebServer::control);
     watch_files(&mut options, &instance, configuration, &notes, json, &live);
+    let starting = BrokerOptions {
+        acceptors: live.acceptors(),
+        ..options.clone()
+    };
+    if !arguments
+        .import
+        .import(&instance, &live.settings(), &starting)?
+    {
+        print_line!("Server stopped!");
+        return Ok(());
+    }
     serve(&options, &live, web.as_ref())
 }
 

@@ -228,6 +228,25 @@ pub fn add_bootstrap_users(instance: &Instance, users: &BootstrapUsers) -> Outco
     })
 }
 
+/// Adds the users that Artemis's basic security manager has stored. One that exists, as a bootstrap user does, is kept.
+pub fn add_imported_users(instance: &Instance, users: &[hind_acceptors::import::User]) -> Outcome {
+    if users.is_empty() {
+        return Ok(());
+    }
+    UserFilesOnDisk::basic(instance)?.edit(WriteFirst::Roles, |files| {
+        for user in users {
+            if files.users.get(&user.name).is_none()
+                && let Err(error) = files.add(&user.name, &user.password, &user.roles)
+            {
+                // A name that the files cannot hold must not keep the messages from being imported.
+                let failure = failed("import", &user.name, &error);
+                hind_acceptors::logging::catalogue::import::NOT_IMPORTED.log(failure);
+            }
+        }
+        Ok(())
+    })
+}
+
 impl PasswordArguments {
     fn password(&self) -> Result<String, Failure> {
         match &self.user_command_password {

@@ -17,6 +17,7 @@
 //! | `HIND40xx` | journal |
 //! | `HIND41xx` | disks |
 //! | `HIND42xx` | damaged and lost data |
+//! | `HIND43xx` | import of Artemis's data |
 //! | `HIND50xx` | pairs |
 //! | `HIND51xx` | connections between brokers |
 //! | `HIND52xx` | arbiters |
@@ -55,6 +56,7 @@ pub(crate) mod arbiters;
 pub(crate) mod bridges;
 pub mod configuration;
 pub(crate) mod disks;
+pub mod import;
 pub(crate) mod integrity;
 pub(crate) mod journal;
 pub(crate) mod limits;
@@ -83,6 +85,7 @@ pub const SUBJECTS: &[Subject] = &[
     journal::SUBJECT,
     disks::SUBJECT,
     integrity::SUBJECT,
+    import::SUBJECT,
     pair::SUBJECT,
     peers::SUBJECT,
     arbiters::SUBJECT,
