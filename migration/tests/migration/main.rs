@@ -1,2 +1,3 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Tests of the reader of Artemis's data files.
+mod messages;
