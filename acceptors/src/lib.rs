@@ -30,6 +30,7 @@ pub mod recovery;
 pub mod runtime;
 pub mod socket;
 pub mod startup;
+pub mod stored;
 pub mod supervisor;
 pub mod system;
 

@@ -119,7 +119,7 @@ pub enum Request {
 
 /// Reads the words of a command line, the program's own name first.
 pub fn parse(words: &[OsString]) -> Request {
-    match Arguments::try_parse_from(words) {
+    match Arguments::try_parse_from(with_dashes(words)) {
         Ok(arguments) if arguments.version => Request::Help(format!("{}\n", version::name())),
         Ok(arguments) => Request::Run(arguments.command.map(Box::new)),
         Err(error) => match error.kind() {
@@ -133,6 +133,18 @@ pub fn parse(words: &[OsString]) -> Request {
             _ => Request::UsageError(usage_error(&error, words)),
         },
     }
+}
+
+/// Artemis spells two options of `data exp` without dashes.
+fn with_dashes(words: &[OsString]) -> impl Iterator<Item = OsString> {
+    let is_export = matches!(words, [_, group, command, ..] if group == "data" && command == "exp");
+    words.iter().map(move |word| {
+        let text = word.to_str().unwrap_or_default();
+        match text.split('=').next() {
+            Some("log-interval" | "undefined-prefix") if is_export => format!("--{text}").into(),
+            _ => word.clone(),
+        }
+    })
 }
 
 /// Everything that may be typed.

@@ -472,7 +472,7 @@ fn is_linked(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|meta| meta.nlink() > 1)
 }
 
-fn segment_number(name: &str) -> Option<Segment> {
+pub(crate) fn segment_number(name: &str) -> Option<Segment> {
     let number = name.strip_prefix("hind-data-")?.strip_suffix(".hjn")?;
     number.parse().ok().map(Segment)
 }

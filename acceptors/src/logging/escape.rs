@@ -40,7 +40,7 @@ pub fn lines(text: &str) -> String {
 }
 
 /// Unicode's controls, its line separators, and the marks that reverse the direction of the following text.
-fn is_control(character: char) -> bool {
+pub fn is_control(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 

@@ -50,7 +50,7 @@ pub(super) fn check(
 }
 
 /// The file, under the name that a broker gives a damaged one if it has that.
-fn path(file: File, directories: &Directories) -> PathBuf {
+pub(crate) fn path(file: File, directories: &Directories) -> PathBuf {
     let directory = match file {
         File::Page(_) => &directories.paging,
         File::Body(_) => &directories.large_messages,

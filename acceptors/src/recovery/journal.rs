@@ -40,6 +40,61 @@ pub(super) fn newer(what: impl std::fmt::Display) -> io::Error {
     ))
 }
 
+/// As [`Journal::read_state`], from the content of the manifest's file and of `node.state`.
+pub(crate) fn decode_state(
+    file: &[u8],
+    state: Option<&[u8]>,
+) -> io::Result<(Option<NodeState>, Manifest, bool)> {
+    let state = state.map(NodeState::decode);
+    let manifest = match Manifest::decode(file) {
+        Err(ManifestError::Newer(level)) => {
+            return Err(newer(format!(
+                "the data has format level {level}, above {}",
+                Level::HIGHEST
+            )));
+        }
+        manifest => manifest.unwrap_or_default(),
+    };
+    let copy = Manifest::state_copy(file).and_then(|it| NodeState::decode(it).ok());
+    Ok(match (state, copy) {
+        (Some(Err(error @ StateError::Newer(_))), _) => return Err(newer(error)),
+        (Some(Ok(state)), Some(copy)) if copy != state && copy.epoch <= state.epoch => {
+            (Some(state), Manifest::default(), true)
+        }
+        (_, Some(copy)) => (Some(copy), manifest, true),
+        (state, None) => {
+            let is_intact = !matches!(state, Some(Err(_)));
+            (state.and_then(Result::ok), Manifest::default(), is_intact)
+        }
+    })
+}
+
+/// As [`Journal::replay`], with the segments that `read` supplies. `storage` resumes at the end of an intact journal.
+pub(crate) fn replay(
+    read: &mut dyn FnMut(Segment) -> io::Result<Content>,
+    segments: &[Segment],
+    manifest: &Manifest,
+    state: &mut State,
+    storage: &mut Storage,
+) -> io::Result<Option<String>> {
+    let mut outcome = manifest.check_files(segments);
+    let mut replay = Replay::new(segments.to_vec());
+    while let (Ok(()), Some(segment)) = (&outcome, replay.next_segment()) {
+        let content = read(segment)?;
+        let length = manifest.check_length(segment, content.len());
+        let applied = replay.segment(segment, content, &mut |live, _, record| {
+            state.apply(&record, live)
+        });
+        outcome = applied.and(length);
+    }
+    let recovered = outcome.and_then(|()| replay.finish(storage));
+    match recovered.and_then(|it| manifest.check_end(it.last)) {
+        Ok(()) => Ok(None),
+        Err(damage) if damage.is_newer => Err(newer(damage)),
+        Err(damage) => Ok(Some(damage.to_string())),
+    }
+}
+
 /// A journal directory, whose requests are answered at once.
 pub(crate) struct Journal {
     disk: Disk,
@@ -85,30 +140,8 @@ impl Journal {
     /// The state and the manifest as a start would use them, and whether a start would accept that state.
     pub fn read_state(&mut self) -> io::Result<(Option<NodeState>, Manifest, bool)> {
         let file = self.read_file(Request::ReadManifest)?.unwrap_or_default();
-        let state = self
-            .read_file(Request::ReadState)?
-            .map(|it| NodeState::decode(&it));
-        let manifest = match Manifest::decode(&file) {
-            Err(ManifestError::Newer(level)) => {
-                return Err(newer(format!(
-                    "the data has format level {level}, above {}",
-                    Level::HIGHEST
-                )));
-            }
-            manifest => manifest.unwrap_or_default(),
-        };
-        let copy = Manifest::state_copy(&file).and_then(|it| NodeState::decode(it).ok());
-        Ok(match (state, copy) {
-            (Some(Err(error @ StateError::Newer(_))), _) => return Err(newer(error)),
-            (Some(Ok(state)), Some(copy)) if copy != state && copy.epoch <= state.epoch => {
-                (Some(state), Manifest::default(), true)
-            }
-            (_, Some(copy)) => (Some(copy), manifest, true),
-            (state, None) => {
-                let is_intact = !matches!(state, Some(Err(_)));
-                (state.and_then(Result::ok), Manifest::default(), is_intact)
-            }
-        })
+        let state = self.read_file(Request::ReadState)?;
+        decode_state(&file, state.as_deref())
     }
 
     /// Reads the journal as a start does. Returns the first damage, if there is any.
@@ -119,22 +152,13 @@ impl Journal {
         state: &mut State,
         mut storage: Storage,
     ) -> io::Result<Option<String>> {
-        let mut outcome = manifest.check_files(segments);
-        let mut replay = Replay::new(segments.to_vec());
-        while let (Ok(()), Some(segment)) = (&outcome, replay.next_segment()) {
-            let content = self.read(segment)?;
-            let length = manifest.check_length(segment, content.len());
-            let read = replay.segment(segment, content, &mut |live, _, record| {
-                state.apply(&record, live)
-            });
-            outcome = read.and(length);
-        }
-        let recovered = outcome.and_then(|()| replay.finish(&mut storage));
-        match recovered.and_then(|it| manifest.check_end(it.last)) {
-            Ok(()) => Ok(None),
-            Err(damage) if damage.is_newer => Err(newer(damage)),
-            Err(damage) => Ok(Some(damage.to_string())),
-        }
+        replay(
+            &mut |it| self.read(it),
+            segments,
+            manifest,
+            state,
+            &mut storage,
+        )
     }
 
     pub fn set_aside(&mut self) -> io::Result<PathBuf> {
@@ -150,7 +174,12 @@ impl Journal {
         if let Some(batch) = storage.take_batch()
             && let Some(Completion::Stored(position)) = self.ask(Request::Batch(batch))?
         {
-            for release in storage.on_stored(position) {
+            let releases = storage.on_stored(position);
+            if releases.iter().any(|it| matches!(it, Request::Release(_))) {
+                // A start must not miss a segment that the manifest names.
+                self.ask(Request::WriteManifest(storage.manifest().encode()))?;
+            }
+            for release in releases {
                 self.ask(release)?;
             }
         }

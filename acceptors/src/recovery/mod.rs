@@ -4,7 +4,7 @@
 //! The new journal is written to a directory of its own and replaces the old one only when it is complete; the old one is
 //! kept. An interrupted run is finished by the next.
 
-mod files;
+pub(crate) mod files;
 pub(crate) mod journal;
 mod rebuild;
 mod report;

@@ -6,8 +6,8 @@
 mod export;
 mod import;
 
-pub use export::Export;
+pub use export::{Export, attribute, is_xml_character, typed};
 pub use import::{Import, Item, StoredMessage};
 
 /// What stands for a property that is there without a value.
-const NULL: &str = "_AMQ_NULL";
+pub const NULL: &str = "_AMQ_NULL";

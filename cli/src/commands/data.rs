@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `data imp`: sends an export of a broker's messages to a running broker, addresses and queues included.
+//! The `data` commands, and `data imp`: it sends an export of a broker's messages to a running broker, addresses and queues included.
 
+mod compact;
+mod export;
+mod location;
+mod print;
 mod recover;
 
 use serde_json::json;
@@ -10,7 +14,7 @@ use crate::client::message_file::{Import, Item, StoredMessage};
 use crate::client::{Destination, Ids, Mode, OutgoingMessage, Producer, Session, create_address};
 use crate::failure::{Failure, Outcome};
 use crate::json;
-use crate::print_line;
+use crate::{print_line, terminal};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -18,18 +22,26 @@ use std::path::PathBuf;
 const COMMIT_INTERVAL: u64 = 1000;
 /// How HornetQ and Artemis 1.x named the addresses of queues and topics.
 const PREFIXES: [&str; 2] = ["jms.queue.", "jms.topic."];
+/// The queues in which Artemis keeps MQTT sessions and retained messages. Hind refuses these names.
+const MQTT_STATE: &str = "$sys.mqtt.";
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Import all messages from an XML file into a running broker.
     Imp(Box<ImportArguments>),
+    /// Export the addresses, queues and messages of a stopped broker as XML, for `data imp` of Hind or Artemis.
+    Exp(Box<export::ExportArguments>),
+    /// List what the data of a stopped broker holds.
+    Print(Box<print::PrintArguments>),
+    /// Compact the journal of a stopped broker.
+    Compact(Box<location::Directories>),
     /// Rebuild the damaged journal of a stopped broker from its intact records, and list what is lost.
     Recover(Box<recover::RecoverArguments>),
 }
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct ImportArguments {
-    /// The file that `data exp` of an Artemis broker has written.
+    /// The file that `data exp` of Hind or Artemis has written.
     #[arg(long, default_value = "exp.dmp")]
     input: PathBuf,
     /// Keep the prefixes jms.queue. and jms.topic. of old exports.
@@ -59,6 +71,9 @@ struct Importer {
 pub fn data(command: &Command) -> Outcome {
     match command {
         Command::Imp(arguments) => import(arguments),
+        Command::Exp(arguments) => export::export(arguments),
+        Command::Print(arguments) => print::print(arguments),
+        Command::Compact(directories) => compact::compact(directories),
         Command::Recover(arguments) => recover::recover(arguments),
     }
 }
@@ -78,8 +93,16 @@ fn import(arguments: &ImportArguments) -> Outcome {
         sent: 0,
     };
     let mut waiting = Vec::new();
+    let mut skipped = 0_u64;
     while let Some(item) = file.next()? {
         match item {
+            Item::Address { name, .. } | Item::Queue { name, .. }
+                if name.starts_with(MQTT_STATE) => {}
+            Item::Message(message)
+                if message.queues.iter().any(|it| it.starts_with(MQTT_STATE)) =>
+            {
+                skipped += 1
+            }
             Item::Message(message) if arguments.sort => waiting.push(message),
             Item::Message(message) => importer.send(&message)?,
             Item::Address {
@@ -100,6 +123,11 @@ fn import(arguments: &ImportArguments) -> Outcome {
     }
     importer.session.commit()?;
     importer.session.close()?;
+    if skipped > 0 {
+        terminal::warn(format!(
+            "Warning: {skipped} retained MQTT messages and session records were not imported: a Core client cannot store them"
+        ));
+    }
     if arguments.json {
         json::print(&json!({"imported": importer.sent}));
     } else {
@@ -124,6 +152,10 @@ impl Importer {
     ) -> Outcome {
         let topic = routing_type == "MULTICAST" || address.starts_with(PREFIXES[1]);
         let (name, address) = (self.renamed(name), self.renamed(address));
+        if self.queues.contains_key(&name) {
+            // An export declares a wildcard subscription again for each topic. The queue stays on its own address.
+            return Ok(());
+        }
         let at = Destination {
             name: address,
             topic,
@@ -135,7 +167,7 @@ impl Importer {
 
     /// One copy for each queue that it was on, and for no other.
     fn send(&mut self, message: &StoredMessage) -> Outcome {
-        for queue in &message.queues {
+        for (copy, queue) in message.queues.iter().enumerate() {
             let queue = self.renamed(queue);
             let to = match self.queues.get(&queue) {
                 Some(at) => Destination {
@@ -148,7 +180,10 @@ impl Importer {
                     to
                 }
             };
-            let message: OutgoingMessage = message.to_outgoing(&to, &mut self.ids)?;
+            let message = match copy {
+                0 => message.to_outgoing(&to, &mut self.ids)?,
+                _ => message.to_further_copy(&to, &mut self.ids)?,
+            };
             self.send_to(&to.name, message)?;
         }
         self.sent += 1;

@@ -8,6 +8,7 @@ use crate::failure::{Failure, Outcome};
 use crate::template;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
+use hind_acceptors::logging::escape;
 use hind_core::codec::{Body, Value};
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -109,14 +110,15 @@ fn head(delivery: &Delivery) -> String {
         let (kind, value) = typed(&value);
         out += &format!(
             "\n         <property name=\"{}\" value=\"{}\" type=\"{kind}\"/>",
-            escape(&name.to_text_lossy()),
-            escape(&value)
+            attribute(&name.to_text_lossy()),
+            attribute(&value)
         );
     }
     out + "\n      </properties>"
 }
 
-fn typed(value: &Value<'_>) -> (&'static str, String) {
+/// The name of a property's type, and its value as text.
+pub fn typed(value: &Value<'_>) -> (&'static str, String) {
     match value {
         Value::Null => ("bytes", NULL.to_owned()),
         Value::Boolean(value) => ("boolean", value.to_string()),
@@ -125,16 +127,30 @@ fn typed(value: &Value<'_>) -> (&'static str, String) {
         Value::Short(value) => ("short", value.to_string()),
         Value::Int(value) => ("integer", value.to_string()),
         Value::Long(value) => ("long", value.to_string()),
-        Value::Float(value) => ("float", value.to_string()),
-        Value::Double(value) => ("double", value.to_string()),
+        Value::Float(value) => ("float", value.to_string().replace("inf", "Infinity")),
+        Value::Double(value) => ("double", value.to_string().replace("inf", "Infinity")),
         Value::Text(value) => ("simple-string", value.to_text_lossy()),
         // Artemis's format has no such type; the text is what is left of it there, too.
         Value::Char(unit) => ("simple-string", String::from_utf16_lossy(&[*unit])),
     }
 }
 
-/// For attributes, which would have a blank in the place of white space.
-fn escape(text: &str) -> String {
-    let text = template::xml(text).replace('\n', "&#10;");
-    text.replace('\r', "&#13;").replace('\t', "&#9;")
+/// A text as the value of an attribute. Control characters become references, so that a parser keeps white space and a
+/// terminal shows the rest; those that XML cannot hold even so become `\uXXXX`.
+pub fn attribute(text: &str) -> String {
+    let text = template::xml(text);
+    if !text.contains(|it| escape::is_control(it) || !is_xml_character(it)) {
+        return text;
+    }
+    let escaped = text.chars().map(|character| match u32::from(character) {
+        number if !is_xml_character(character) => format!("\\u{number:04x}"),
+        number if escape::is_control(character) => format!("&#{number};"),
+        _ => character.to_string(),
+    });
+    escaped.collect()
+}
+
+/// XML 1.0, production 2.
+pub const fn is_xml_character(character: char) -> bool {
+    matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..)
 }

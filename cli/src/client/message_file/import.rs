@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::alphabet::{STANDARD, URL_SAFE};
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use hind_core::codec::{HeadBuilder, PropertiesBuilder, Uuid, Value, message_kind, text_body};
+use hind_model::message::properties::{DUPLICATE_ID, ROUTING_TYPE};
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::collections::BTreeMap;
@@ -173,11 +174,32 @@ impl StoredMessage {
     /// # Errors
     /// A property is not of its type, or a text is none.
     pub fn to_outgoing(&self, to: &Destination, ids: &mut Ids) -> Result<OutgoingMessage, Failure> {
+        self.build(to, ids, &[ROUTING_TYPE])
+    }
+
+    /// As [`Self::to_outgoing`], for another queue of the same address: with its duplicate id, the copy would be refused.
+    ///
+    /// # Errors
+    /// As [`Self::to_outgoing`].
+    pub fn to_further_copy(
+        &self,
+        to: &Destination,
+        ids: &mut Ids,
+    ) -> Result<OutgoingMessage, Failure> {
+        self.build(to, ids, &[ROUTING_TYPE, DUPLICATE_ID])
+    }
+
+    fn build(
+        &self,
+        to: &Destination,
+        ids: &mut Ids,
+        without: &[&str],
+    ) -> Result<OutgoingMessage, Failure> {
         let number = |name: &str| self.attributes.get(name).and_then(|text| text.parse().ok());
         let mut properties = PropertiesBuilder::default();
         for property in &self.properties {
             let text = |name: &str| property.get(name).map_or("", String::as_str);
-            if text("name") == "_AMQ_ROUTING_TYPE" {
+            if without.contains(&text("name")) {
                 continue;
             }
             push(&mut properties, text("name"), text("value"), text("type")).ok_or_else(|| {
@@ -190,7 +212,7 @@ impl StoredMessage {
                 ))
             })?;
         }
-        properties.push("_AMQ_ROUTING_TYPE", &Value::Byte(to.routing_type()));
+        properties.push(ROUTING_TYPE, &Value::Byte(to.routing_type()));
         let user_id = self
             .attributes
             .get("user-id")

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `data recover`: saves every intact message of a damaged data directory, and lists what is lost.
 
+use super::location;
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
-use crate::instance::Instance;
-use crate::instance::configuration::{Configuration, Overrides};
 use crate::print_line;
 use hind_acceptors::recovery::{self, Gap, Report};
 use hind_acceptors::startup::pairing;
@@ -19,26 +18,14 @@ pub struct RecoverArguments {
 }
 
 pub fn recover(arguments: &RecoverArguments) -> Outcome {
-    let instance = Instance::find(&arguments.broker.instance)?;
-    let overrides = Overrides {
-        bootstrap: arguments.broker.configuration.as_deref(),
-        broker_xml: arguments.broker.broker.as_deref(),
-    };
-    let configuration = Configuration::load(&instance, overrides)
-        .map_err(|problems| Failure::remarks(&problems))?;
-    let settings = &configuration.loaded.settings;
-    if !settings.persistence_enabled {
-        return Err(Failure::new(
-            "persistence-enabled is false: this broker keeps no data to recover",
-        ));
-    }
-    if pairing::pair_settings(settings).is_some() && !arguments.force {
+    let (settings, instance) = location::configured(&arguments.broker)?;
+    if pairing::pair_settings(&settings).is_some() && !arguments.force {
         return Err(Failure::new(
             "this broker is part of a replicated pair, and repairs itself when both brokers run. If the other one is gone \
              for good, add --force; should it return with its data, its messages are delivered a second time",
         ));
     }
-    let report = recovery::recover(settings, &instance.directory);
+    let report = recovery::recover(&settings, &instance);
     print(&report.map_err(|error| Failure::new(format!("Cannot recover: {error}")))?)
 }
 

@@ -2,6 +2,7 @@
 //! The data directories in `conformance/golden`, written by earlier builds, open with this one and hold what was sent.
 
 mod amqp;
+mod data_tools;
 mod mqtt;
 mod pattern;
 mod stomp;
