@@ -14,10 +14,17 @@ const CODECS: [&str; 2] = [
 ];
 
 /// Where the key may come from when the configuration names none: property, then environment.
-pub(crate) const KEY_VARIABLES: [&str; 2] = [
+const KEY_VARIABLES: [&str; 3] = [
     "org.apache.activemq.artemis.utils.DefaultSensitiveStringCodec.key",
+    "artemis.default.sensitive.string.codec.key",
     "ARTEMIS_DEFAULT_SENSITIVE_STRING_CODEC_KEY",
 ];
+
+/// The key that the variables define. As in Artemis, a blank one is none.
+pub(crate) fn defined_key(variables: &dyn Fn(&str) -> Option<String>) -> Option<String> {
+    let mut keys = KEY_VARIABLES.into_iter().filter_map(variables);
+    keys.find(|key| !key.trim().is_empty())
+}
 
 /// How masked passwords are read.
 #[derive(Clone, Debug)]
@@ -34,7 +41,7 @@ impl Codec {
         variables: &dyn Fn(&str) -> Option<String>,
         findings: &mut Findings,
     ) -> Self {
-        let mut key = KEY_VARIABLES.iter().find_map(|name| variables(name));
+        let mut key = defined_key(variables);
         if let Some(codec) = core.child("password-codec") {
             let class = codec.text.split(';').next().unwrap_or_default().trim();
             if !class.is_empty() && !CODECS.contains(&class) {

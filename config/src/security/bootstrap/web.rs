@@ -267,7 +267,7 @@ impl Reader<'_> {
             return None;
         }
         let key = codec.as_deref().and_then(secrets::key_of);
-        let key = key.or_else(|| secrets::KEY_VARIABLES.into_iter().find_map(self.variable));
+        let key = key.or_else(|| secrets::defined_key(self.variable));
         let clear = masked::unmask(&written, key.as_deref().unwrap_or(DEFAULT_KEY));
         let clear =
             clear.map_err(|why| self.fault(binding, format!("{name} cannot be unmasked: {why}")));
