@@ -2,9 +2,10 @@
 //! `properties`: exports an instance's broker.xml as broker properties.
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::{Instance, InstanceArgument, configuration};
+use crate::instance::configuration::{self, Files};
+use crate::instance::{Instance, InstanceArgument};
 use crate::{print_line, terminal};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// What the export has in the place of a secret.
 const REDACTED: &str = "=**redacted**";
@@ -41,11 +42,35 @@ pub fn properties(arguments: &Arguments) -> Outcome {
     // As in Artemis, the instance's own broker properties are not applied.
     let text = configuration::export_with(&[], &instance, &broker_xml)
         .map_err(|errors| Failure::remarks(&errors))?;
-    std::fs::write(output, &text).map_err(|error| Failure::io("write", output, &error))?;
-    for key in text.lines().filter_map(|line| line.strip_suffix(REDACTED)) {
-        terminal::warn(format_args!(
-            "warn: {key} is redacted. Hind keeps the value of broker.xml; for Artemis, fill it in or delete the line."
-        ));
+    // Artemis would take the placeholder for the password.
+    let lines = text.lines().map(|line| match line.ends_with(REDACTED) {
+        true => format!("#{line}\n"),
+        false => format!("{line}\n"),
+    });
+    std::fs::write(output, lines.collect::<String>())
+        .map_err(|error| Failure::io("write", output, &error))?;
+    let secrets: Vec<_> = text
+        .lines()
+        .filter_map(|it| it.strip_suffix(REDACTED))
+        .collect();
+    if !secrets.is_empty() {
+        print_line!("Secrets are left out, as comments: {}", secrets.join(", "));
     }
+    warn_of_configuration(&instance, &broker_xml);
     Ok(())
+}
+
+/// The warnings name the sections that Hind does not support, which the export lacks.
+fn warn_of_configuration(instance: &Instance, broker_xml: &Path) {
+    let mut notes = Vec::new();
+    // The export has succeeded, so errors do not concern it.
+    let _ = configuration::broker_of(
+        Some(instance),
+        broker_xml,
+        &mut Files::default(),
+        &mut notes,
+    );
+    for note in notes.iter().filter(|note| note.is_warning()) {
+        terminal::warn(format_args!("warn: {note}"));
+    }
 }

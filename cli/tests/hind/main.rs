@@ -11,6 +11,7 @@ mod large_messages;
 mod mqtt;
 mod own_broker;
 mod program;
+mod properties;
 mod reconnecting;
 mod recorded_broker;
 mod run;

@@ -4,7 +4,7 @@
 use crate::error::{Effective, Origin};
 use crate::properties_file::escape;
 use crate::uri;
-use crate::value::Kind;
+use crate::value::{self, Kind};
 use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
 use crate::xml::Element;
 
@@ -13,6 +13,13 @@ use super::place::Places;
 use super::{REDACTED, policies};
 
 const FACTORIES: &str = "org.apache.activemq.artemis.core.remoting.impl.netty";
+
+/// The elements for which Artemis has one property per kind of journal.
+const BY_JOURNAL_TYPE: [&str; 3] = [
+    "journal-buffer-size",
+    "journal-buffer-timeout",
+    "journal-max-io",
+];
 
 /// The properties that say the same as `core`, then the defaults of its simple elements. Secrets are redacted, and sections
 /// that Hind does not support are left out.
@@ -23,6 +30,10 @@ pub(crate) fn export(core: &Element, effective: &[Effective], vocabulary: &Vocab
             vocabulary,
             names: &names,
         },
+        journal: match core.child("journal-type") {
+            Some(written) if written.text != "ASYNCIO" => "_NIO",
+            _ => "_AIO",
+        },
         text: String::new(),
     };
     export.element("", core, ROOT);
@@ -32,8 +43,10 @@ pub(crate) fn export(core: &Element, effective: &[Effective], vocabulary: &Vocab
         if word.is_some_and(is_valid)
             && !default.value.is_empty()
             && core.child(&default.name).is_none()
+            // The element is ignored, so no property says the same.
+            && default.name != "wild-card-routing-enabled"
         {
-            export.line(&names.property(ROOT, &default.name), &default.value);
+            export.line(&export.property(ROOT, &default.name), &default.value);
         }
     }
     export.text
@@ -41,10 +54,20 @@ pub(crate) fn export(core: &Element, effective: &[Effective], vocabulary: &Vocab
 
 struct Export<'a> {
     places: Places<'a>,
+    /// What Artemis appends to the names in [`BY_JOURNAL_TYPE`].
+    journal: &'static str,
     text: String,
 }
 
 impl Export<'_> {
+    fn property(&self, of: &str, name: &str) -> String {
+        let property = self.places.names.property(of, name);
+        match of == ROOT && BY_JOURNAL_TYPE.contains(&name) {
+            true => property + self.journal,
+            false => property,
+        }
+    }
+
     fn line(&mut self, key: &str, value: &str) {
         let last = key.rsplit('.').next().unwrap_or(key).to_lowercase();
         let is_secret = last.contains("password") && !["true", "false"].contains(&value);
@@ -90,10 +113,15 @@ impl Export<'_> {
             return;
         }
         let names = self.places.names;
-        let key = format!("{prefix}{}", names.property(of, word.name));
+        let key = format!("{prefix}{}", self.property(of, word.name));
         let inner = match word.value.kind {
             Kind::Elements(inner) => inner,
             Kind::Secret => return self.line(&key, REDACTED),
+            // Artemis reads `10M` as 0 where the property is an `int`.
+            Kind::Bytes => {
+                let text = texts(parent, word.name);
+                return self.line(&key, &value::bytes(&text).map_or(text, |it| it.to_string()));
+            }
             _ => return self.line(&key, &texts(parent, word.name)),
         };
         if !matches!(word.status, Status::Supported | Status::Inherited) {

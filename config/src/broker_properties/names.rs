@@ -28,12 +28,17 @@ impl Names {
     /// The property that leads to `path` from an element of type `of`: the reverse of [`Names::target`].
     pub fn property(&self, of: &str, path: &str) -> String {
         /// The names with an abbreviation, and those that are preferred to the table's.
-        const SPELLED: [&str; 9] = [
+        const SPELLED: [&str; 14] = [
             "addressSettings",
             "connectionTTL",
             "connectionTTLOverride",
             "HA",
             "IDCacheSize",
+            "JMXDomain",
+            "JMXManagementEnabled",
+            "JMXNotificationEnabled",
+            "JMXUseBrokerName",
+            "journalMaxIO",
             "networkCheckNIC",
             "pageMaxConcurrentIO",
             "persistIDCache",

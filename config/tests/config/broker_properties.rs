@@ -70,6 +70,14 @@ fn what_hind_exports_says_the_same_as_its_broker_xml() {
             .collect();
         assert!(rejected.is_empty(), "{rejected:#?}");
         let (before, after) = (values(&read(xml, &[]).expect("valid")), values(&again));
+        // Address settings are shown as written, and the export has sizes in bytes.
+        let in_bytes = |(name, value): (String, String)| {
+            let mebibytes = value.trim_end_matches('b').strip_suffix('M');
+            let bytes = mebibytes.and_then(|it| it.parse::<u64>().ok());
+            let bytes = bytes.filter(|_| name.starts_with("address-settings"));
+            (name, bytes.map_or(value, |it| (it << 20).to_string()))
+        };
+        let before: BTreeSet<_> = before.into_iter().map(in_bytes).collect();
         let different: Vec<_> = before.symmetric_difference(&after).collect();
         assert!(different.is_empty(), "{different:#?}");
     }
