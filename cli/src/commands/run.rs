@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `run`: loads an instance's configuration and runs the broker until it stops.
 
-mod import;
+pub(super) mod import;
 mod log;
 mod management;
 mod reload;

@@ -9,10 +9,11 @@ mod plan;
 mod report;
 mod running;
 
+use crate::commands::run::import::ImportArguments;
 use crate::failure::{Failure, Outcome};
 use crate::instance::configuration::{Configuration, Remark};
 use crate::json;
-use hind_acceptors::import::{self, ImportOptions, Importer, Progress, Survey};
+use hind_acceptors::import::{self, Progress, Survey};
 use indicatif::{ProgressBar, ProgressStyle};
 use plan::Plan;
 use report::Report;
@@ -42,12 +43,8 @@ pub struct Arguments {
     /// The same for the profile of the other commands.
     #[arg(long, allow_hyphen_values = true)]
     java_utility_options: Vec<String>,
-    /// Judge the data as `run --import-skip-unreadable` would.
-    #[arg(long)]
-    import_skip_unreadable: bool,
-    /// Judge the data as `run --import-on` would.
-    #[arg(long, value_parser = ["this", "peer"])]
-    import_on: Option<String>,
+    #[command(flatten)]
+    import: ImportArguments,
     #[command(flatten)]
     compatible: CompatibleArguments,
 }
@@ -184,14 +181,6 @@ fn read_data(
     directory: &Path,
     configuration: &Configuration,
 ) -> std::io::Result<Survey> {
-    let options = ImportOptions {
-        skips_unreadable: arguments.import_skip_unreadable,
-        importer: match arguments.import_on.as_deref() {
-            None => Importer::LastActive,
-            Some("this") => Importer::This,
-            Some(_) => Importer::Peer,
-        },
-    };
     let style = ProgressStyle::with_template("Reading {wide_bar} {bytes}/{total_bytes}");
     let bar = ProgressBar::no_length().with_style(style.expect("the template is valid"));
     let mut show = |progress: Progress| {
@@ -199,7 +188,7 @@ fn read_data(
         bar.set_position(progress.done);
     };
     let settings = &configuration.loaded.settings;
-    let survey = import::survey(settings, directory, options, &mut show);
+    let survey = import::survey(settings, directory, arguments.import.options(), &mut show);
     bar.finish_and_clear();
     survey
 }

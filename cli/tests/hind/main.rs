@@ -15,5 +15,6 @@ mod properties;
 mod reconnecting;
 mod recorded_broker;
 mod run;
+mod upgrade;
 mod users;
 mod why;

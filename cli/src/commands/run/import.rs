@@ -34,7 +34,7 @@ enum Side {
 }
 
 impl ImportArguments {
-    fn options(&self) -> ImportOptions {
+    pub fn options(&self) -> ImportOptions {
         ImportOptions {
             skips_unreadable: self.import_skip_unreadable,
             importer: match self.import_on {

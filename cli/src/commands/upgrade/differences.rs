@@ -51,6 +51,13 @@ pub fn of_profile(plan: &Plan, notes: &mut Vec<Remark>, errors: &mut Vec<Remark>
             notes.extend(lost.map(|(_, why)| about(format!("{word} has no effect: {why}"))));
         }
     }
+    let lines = plan.profile.split('\n').zip(1..);
+    let mut commands = lines.filter(|(line, _)| !line.trim_start().starts_with('#'));
+    if let Some((_, line)) = commands.find(|(line, _)| line.ends_with('\r')) {
+        errors.push(about(format!(
+            "line {line} ends with CRLF, which the shell cannot read; convert the file to LF line ends"
+        )));
+    }
     errors.extend(other_login_config(plan).map(about));
     // The profile of a copied instance still names the original, which the launcher would then run.
     let named = plan.known_variable("ARTEMIS_INSTANCE");
@@ -120,7 +127,7 @@ pub fn of_memory(configuration: &Configuration) -> Option<Remark> {
     let size = GlobalMaxSize::of(settings);
     let values = size.effective(settings);
     let origin = values.iter().find_map(|it| match &it.origin {
-        Origin::Computed(origin) if it.name == "global-max-size" => Some(origin),
+        Origin::Computed(origin) if it.name.starts_with("global-max-size") => Some(origin),
         _ => None,
     })?;
     let text = format!(

@@ -165,6 +165,9 @@ fn print_summary(summary: &Summary) {
     for (noun, count) in &summary.counts {
         print_line!("  {noun}: {count}");
     }
+    if !summary.users.is_empty() {
+        print_line!("  users: {}", summary.users.len());
+    }
     for warning in &summary.warnings {
         print_line!("  warn: {warning}");
     }
@@ -218,6 +221,7 @@ fn summary_json(summary: &Summary) -> Value {
     json!({
         "queues": queues.collect::<Value>(),
         "counts": counts.collect::<Map<_, _>>(),
+        "users": summary.users.len(),
         "warnings": summary.warnings,
         "skipped": summary.skipped.iter().map(ToString::to_string).collect::<Value>(),
         "skippedCount": summary.skipped_count,
