@@ -4,6 +4,7 @@
 use memchr::memmem::Finder;
 
 use crate::fields::Fields;
+use crate::settings;
 
 /// The length of a file's header.
 pub(super) const HEADER: usize = 16;
@@ -166,8 +167,25 @@ impl<'a> Frames<'a> {
     }
 
     fn verified(&self, start: usize) -> Option<(Frame<'a>, usize)> {
-        let found = self.unverified(start);
-        found.filter(|(_, length)| self.is_closed(start, start + length))
+        let (frame, length) = self.unverified(start)?;
+        if self.is_closed(start, start + length) {
+            return Some((frame, length));
+        }
+        Some((self.oversized(frame, start, length)?, length))
+    }
+
+    /// Before 2.36, Artemis overstated the size of some diverts and bridges, so that their closing length comes too early.
+    fn oversized(&self, frame: Frame<'a>, start: usize, length: usize) -> Option<Frame<'a>> {
+        const EXCESS_MAX: usize = 64;
+        let Frame::Write(None, write) = frame else {
+            return None;
+        };
+        let kind = settings::oversized(write.kind)?;
+        let record = self.bytes.get(start..start + length)?;
+        let closing = (length as u32).to_be_bytes();
+        let mut ends = record.windows(4).rev().take(EXCESS_MAX);
+        ends.any(|it| it == closing)
+            .then_some(Frame::Write(None, Write { kind, ..write }))
     }
 
     /// The offset of the first record behind `start`.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Stored address settings: JSON since Artemis 2.32, and binary before.
+//! Stored address settings: JSON, or binary in older versions such as 2.31.
 
 use hind_engine::settings::stored;
 use hind_engine::storage::record::Record;

@@ -7,7 +7,7 @@ mod field;
 mod forwarding;
 mod user;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use hind_model::json::Json;
@@ -30,6 +30,19 @@ const ROLES: u8 = 48;
 const KEY_VALUE: u8 = 50;
 const CONNECTOR: u8 = 51;
 const ADDRESS_JSON: u8 = 52;
+/// Not types of Artemis: see [`oversized`].
+const OVERSIZED_DIVERT: u8 = 0x80 | DIVERT;
+const OVERSIZED_BRIDGE: u8 = 0x80 | BRIDGE;
+
+/// The type that stands for a record whose size Artemis has overstated, if that happens to its type. Artemis cannot load such a
+/// record, so it may be long out of effect: it is named, and not imported.
+pub(crate) fn oversized(kind: u8) -> Option<u8> {
+    match kind {
+        DIVERT => Some(OVERSIZED_DIVERT),
+        BRIDGE => Some(OVERSIZED_BRIDGE),
+        _ => None,
+    }
+}
 
 /// Whether [`Settings::read`] takes the records of this type in the bindings journal.
 pub fn is_setting(kind: u8) -> bool {
@@ -41,8 +54,8 @@ fn noun(kind: u8) -> Option<&'static str> {
         GROUP => "a grouping decision",
         ADDRESS_BINARY | ADDRESS_JSON => "address settings",
         SECURITY => "security settings",
-        DIVERT => "a divert",
-        BRIDGE => "a bridge",
+        DIVERT | OVERSIZED_DIVERT => "a divert",
+        BRIDGE | OVERSIZED_BRIDGE => "a bridge",
         USER => "a user",
         ROLES => "a user's roles",
         KEY_VALUE => "a key-value pair",
@@ -59,6 +72,8 @@ pub struct Settings {
     security: BTreeMap<String, Vec<Json>>,
     diverts: BTreeMap<String, Json>,
     bridges: BTreeMap<String, Json>,
+    /// The type and name of each [`oversized`] record.
+    oversized: BTreeSet<(u8, String)>,
     /// The URL of each connector.
     connectors: BTreeMap<String, String>,
     /// The cluster name of each group's queue.
@@ -125,6 +140,10 @@ impl Settings {
                 let bridge = forwarding::bridge(from)?;
                 self.bridges.insert(name(&bridge), bridge);
             }
+            OVERSIZED_DIVERT | OVERSIZED_BRIDGE => {
+                let name = Field::Text.read(from)?.to_word();
+                self.oversized.insert((kind, name));
+            }
             USER => {
                 self.passwords.insert(read_java(from)?, read_java(from)?);
             }
@@ -141,6 +160,25 @@ impl Settings {
         Ok(())
     }
 
+    /// Warns of those that neither broker.xml nor another record replaces.
+    fn warn_of_oversized(&self, options: &Options, warnings: &mut Vec<String>) {
+        let settings = &options.settings;
+        for (kind, name) in &self.oversized {
+            let (noun, stored, is_configured) = if *kind == OVERSIZED_DIVERT {
+                let is_configured = settings.diverts.iter().any(|it| *it.name == **name);
+                ("divert", &self.diverts, is_configured)
+            } else {
+                let is_configured = settings.cluster.bridges.iter().any(|it| *it.name == **name);
+                ("bridge", &self.bridges, is_configured)
+            };
+            if !is_configured && !stored.contains_key(name) {
+                warnings.push(format!(
+                    "The {noun} {name:?} is not imported: Artemis has stored it with a wrong size, and loses it at a restart too. Create it again if you need it."
+                ));
+            }
+        }
+    }
+
     /// Stores the settings, after all queues, and lists the users in the summary. `next_id` is the lowest unused id.
     ///
     /// # Errors
@@ -152,6 +190,7 @@ impl Settings {
         sink: &mut dyn Sink,
         summary: &mut Summary,
     ) -> io::Result<()> {
+        self.warn_of_oversized(options, &mut summary.warnings);
         for (name, password) in self.passwords {
             let roles = self.roles.remove(&name).unwrap_or_default();
             summary.users.push(User {
