@@ -33,7 +33,7 @@ pub const PACKET_ID: u8 = 54;
 const SESSIONS: &str = "$sys.mqtt.sessions";
 /// Precedes the address of a retained message.
 const RETAINED: &str = "$sys.mqtt.retain.";
-/// Precedes a client id. Each message stands for a PUBREL.
+/// Precedes a client id. Each message stands for a PUBREL. They are not durable, so only a page can hold one.
 const RELEASES: &str = "$sys.mqtt.queue.qos2.";
 /// Follows the internal naming prefix in the name of a duplicate-id cache of packet ids.
 const CACHES: &str = "mqtt.qos.";
@@ -143,9 +143,10 @@ impl Mqtt {
         result.map_err(|why| format!("the record of an MQTT packet id is malformed: {why}"))
     }
 
-    /// Notes a message that goes to the journal, in case it is in flight to an MQTT client.
+    /// Notes a message that goes to the journal, in case it is in flight to an MQTT client or on its publisher's own queue.
     pub fn routed(&mut self, record: &MessageRecord) {
         self.packets.routed(record);
+        self.queues.routed(record);
     }
 
     /// Stores the sessions and retained messages, after all queues and messages. `next_id` is the lowest unused id.
@@ -177,8 +178,8 @@ impl Mqtt {
                 received: Vec::new(),
                 inbound: Vec::new(),
             };
-            let records = self.records(record, session, &mut summary.warnings);
-            *next_id += records.len() as u64;
+            *next_id += 1 + session.subscriptions.len() as u64;
+            let records = self.records(record, session, summary);
             records.into_iter().try_for_each(|it| sink.record(it))?;
         }
         self.warn(&mut summary.warnings);
@@ -194,17 +195,27 @@ impl Mqtt {
         &mut self,
         mut record: ClientSessionRecord,
         session: Session,
-        warnings: &mut Vec<String>,
+        summary: &mut Summary,
     ) -> Vec<Record> {
         let mut records = Vec::new();
         let mut sources = Vec::new();
         for (id, subscription) in (record.id.0 + 1..).zip(session.subscriptions) {
             let source = self.queues.claim(&record.client_id, &subscription.filter);
             if let Some(queue) = &source.stranded {
-                warnings.push(format!(
+                summary.warnings.push(format!(
                     "The subscription {:?} of the MQTT client {:?} reads another queue in Hind: move the messages of {queue:?} to it once the client has connected, and delete that queue.",
                     subscription.filter, record.client_id
                 ));
+            }
+            if subscription.no_local && !source.is_shared {
+                let removals = self.queues.remove_echoes(&source, &record.client_id);
+                if let Ok(at) = summary
+                    .queues
+                    .binary_search_by(|it| it.name.cmp(&source.name))
+                {
+                    summary.queues[at].messages -= removals.len() as u64;
+                }
+                records.extend(removals);
             }
             let qos = subscription.qos;
             records.push(Record::Subscription(SubscriptionRecord {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The packet ids that Artemis has stored for MQTT clients.
 //!
-//! Up to 2.55, those are the ids between PUBREC and PUBCOMP. Artemis 2.56 adds those of unacknowledged deliveries, and of
-//! QoS 2 messages that a client has not released.
+//! Artemis 2.56 stores the ids of unacknowledged deliveries, those between PUBREC and PUBCOMP, and those of QoS 2 messages that
+//! a client has not released. Earlier versions lose them at a restart.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -12,10 +12,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::storage::record::QueueRecord;
+use hind_engine::storage::record::{MessageRecord, QueueRecord, Record};
 use hind_model::address::name::{WildcardSyntax, split_fqqn};
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::QueueId;
+use hind_model::id::{MessageId, QueueId};
 use rustc_hash::FxHashMap;
 
 const MQTT: WildcardSyntax = WildcardSyntax {
@@ -38,9 +38,14 @@ pub(super) struct Queues {
     multicast: BTreeMap<Arc<str>, (QueueId, Arc<str>)>,
     /// The address of each anycast queue.
     anycast: FxHashMap<QueueId, Arc<str>>,
+    /// The name of each subscription queue, and its messages whose publisher may be its subscriber.
+    echoes: FxHashMap<QueueId, (Arc<str>, Vec<Echo>)>,
     /// The subscription queues that no session has claimed yet.
     unclaimed: BTreeSet<Arc<str>>,
 }
+
+/// A message, and the client id of its publisher.
+type Echo = (MessageId, Arc<str>);
 
 /// What a stored subscription reads.
 #[derive(Debug)]
@@ -77,6 +82,8 @@ impl Queues {
                 queue.name = name;
             }
             self.unclaimed.insert(queue.name.clone());
+            self.echoes
+                .insert(queue.id, (queue.name.clone(), Vec::new()));
         }
         let entry = (queue.id, address.into());
         self.multicast.insert(queue.name.clone(), entry);
@@ -113,6 +120,31 @@ impl Queues {
             id,
             address,
         }
+    }
+
+    /// Notes a message on each queue whose name begins with the client id of its publisher.
+    pub fn routed(&mut self, record: &MessageRecord) {
+        let Some(published) = &record.message.published else {
+            return;
+        };
+        for route in &record.routes {
+            if let Some((name, echoes)) = self.echoes.get_mut(&route.queue)
+                && name.starts_with(&*published.client_id)
+            {
+                echoes.push((record.message.id, published.client_id.clone()));
+            }
+        }
+    }
+
+    /// Removes a client's own messages from a No Local subscription. Artemis queues them and never delivers them; Hind would.
+    pub fn remove_echoes(&mut self, source: &Source, client_id: &str) -> Vec<Record> {
+        let Some((queue, (_, echoes))) = source.id.and_then(|id| self.echoes.remove_entry(&id))
+        else {
+            return Vec::new();
+        };
+        let own = echoes.into_iter().filter(|(_, of)| **of == *client_id);
+        own.map(|(message, _)| Record::Acknowledge { queue, message })
+            .collect()
     }
 
     /// Whether a subscription reads the queue.
