@@ -35,8 +35,8 @@ pub struct Arguments {
     #[arg(long)]
     etc: Option<PathBuf>,
     /// Set ARTEMIS_HOME in the profile, which is ${artemis.home}. Default: unchanged.
-    #[arg(long)]
-    home: Option<PathBuf>,
+    #[arg(long = "home", value_name = "HOME")]
+    installation: Option<PathBuf>,
     /// Words to add to JAVA_ARGS in the profile; each -Dname=value defines ${name}.
     #[arg(long, allow_hyphen_values = true)]
     java_options: Vec<String>,

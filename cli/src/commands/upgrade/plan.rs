@@ -98,9 +98,9 @@ impl Plan {
         let profile = fs::read(&path).map_err(|error| Failure::io("read", &path, &error))?;
         self.profile = PropertiesFile::decode(&profile);
         let mut lines = Vec::new();
-        if let Some(home) = &arguments.home {
-            let home = std::path::absolute(home).map_err(|it| Failure::io("find", home, &it))?;
-            lines.push(format!("ARTEMIS_HOME={}", shell(&home.to_string_lossy())));
+        if let Some(given) = &arguments.installation {
+            let path = std::path::absolute(given).map_err(|it| Failure::io("find", given, &it))?;
+            lines.push(format!("ARTEMIS_HOME={}", shell(&path.to_string_lossy())));
         }
         if !old.properties.is_empty() {
             let words = old.properties.join(" ");
