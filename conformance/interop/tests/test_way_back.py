@@ -1,19 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The way back: `data exp` exports what a workload over all protocols has left, and an empty Artemis imports that with `data imp`."""
+"""The way back: Hind imports a killed Artemis's data, `data exp` exports it, and an empty Artemis imports that with `data imp`."""
 
 import os
 import shutil
 import subprocess
 from contextlib import closing
+from pathlib import Path
 
 from broker import PASSWORD, USER
 from migration import mqtt
 from migration.clients import Clients
 from migration.drain import Drain
 from migration.instance import Instance
-from migration.workload import Workload
 from raw_mqtt import PUBACK, SUBACK, SUBSCRIBE, packet, text
 
+RECORDED = Path(__file__).resolve().parents[2] / "golden" / "artemis" / "2.44.0"
 SEED = 1
 NOT_CARRIED = {
     # Artemis's importer gives each message a new id.
@@ -69,16 +70,12 @@ def run(instance, *command):
     return done
 
 
-def test_every_message_reaches_artemis_through_hinds_export(hind, artemis):
+def test_every_message_of_artemis_comes_back_through_hinds_export(hind, artemis):
     distribution = artemis.parents[1]
     jars = distribution / "lib"
     with Instance(distribution, hind) as instance:
         export, served = instance.home / "export.xml", instance.home / "served"
-        instance.run("hind", None)
-        with closing(Clients(jars, instance)) as clients:
-            Workload(clients, SEED, 1).run()
-            instance.kill9()
-        instance.start()
+        instance.run("hind", RECORDED)
         with closing(Clients(jars, instance)) as clients:
             # An operator ends the prepared branches before the export, which cannot carry them.
             Drain(clients, SEED).end_branches()
