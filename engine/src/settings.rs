@@ -8,7 +8,6 @@ pub mod reload;
 pub mod runtime;
 pub(crate) mod security_json;
 pub(crate) mod store_and_forward;
-pub mod stored;
 
 #[doc(hidden)]
 pub use crate::compat::settings::*;

@@ -11,7 +11,7 @@ mod address;
 mod audit;
 mod bridge;
 mod broadcast_group;
-pub(crate) mod broker;
+mod broker;
 mod bulk_operation;
 mod cluster_connection;
 pub(crate) mod details;
@@ -34,6 +34,7 @@ mod resource;
 mod runtime_settings;
 mod sampler;
 mod send;
+pub mod stored;
 mod unsupported;
 mod view;
 

@@ -10,11 +10,11 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 use hind_model::settings::ClusterSettings;
 
-use super::bridge_json::{self, References};
-use super::{address_json, divert_json, security_json};
+use super::broker::{bridges, connectors};
 use crate::bridge::group_name;
 use crate::failure::Failure;
-use crate::management::broker::{bridges, connectors};
+use crate::settings::bridge_json::{self, References};
+use crate::settings::{address_json, divert_json, security_json};
 use crate::state::cluster_entries::{Entry, Table};
 use crate::storage::record::{Record, SettingKind, SettingRecord};
 
