@@ -7,7 +7,7 @@ use hind_model::id::LargeId;
 use hind_model::message::Message;
 
 use crate::message::{Reader, Stored};
-use crate::{Error, Options, Progress, Sink, Source, Summary, Unreadable};
+use crate::{Error, FileName, Options, Progress, Sink, Source, Summary, Unreadable};
 
 /// Artemis counts its ids from 0, so one from here on is damage. It also leaves Hind room to count on.
 pub(crate) const ID_END: u64 = 1 << 62;
@@ -41,6 +41,12 @@ impl Context<'_> {
 
     pub fn warn(&mut self, warning: String) {
         self.summary.warnings.push(warning);
+    }
+
+    pub fn warn_of_torn_tail(&mut self, file: &FileName, offset: u64) {
+        self.warn(format!(
+            "{file} ends with an incomplete record at offset {offset}, as after a crash. Artemis ignores it too."
+        ));
     }
 
     /// Adds to one of the summary's counts.
@@ -82,7 +88,7 @@ impl Context<'_> {
 }
 
 /// The error for a file that is shorter than it was when it was listed.
-pub(crate) fn has_shrunk(file: &crate::FileName) -> Error {
+pub(crate) fn has_shrunk(file: &FileName) -> Error {
     let what = format!("{file} has changed during the import");
     io::Error::new(io::ErrorKind::UnexpectedEof, what).into()
 }

@@ -21,14 +21,6 @@ impl Unreadable {
         let (file, what) = (file.clone(), what.into());
         Self { file, offset, what }
     }
-
-    /// The warning for an incomplete record at this place, which ends its file.
-    pub(crate) fn torn_tail(&self) -> String {
-        format!(
-            "{} ends with an incomplete record at offset {}, as after a crash; it is ignored, as Artemis would.",
-            self.file, self.offset
-        )
-    }
 }
 
 impl fmt::Display for Unreadable {

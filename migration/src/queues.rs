@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::storage::record::{MessageRecord, Record};
+use hind_engine::storage::record::{MessageRecord, QueueRecord, Record};
 use hind_model::id::{MessageId, QueueId};
+use hind_model::selector::Selector;
 
 use crate::bindings::Bindings;
 use crate::context::Context;
@@ -63,12 +64,7 @@ impl Queues {
                 mqtt.queue(&mut record, address);
                 cx.sink.record(Record::Queue(record.clone()))?;
             }
-            if record.name.starts_with(MIRROR_PREFIX) {
-                cx.warn(format!(
-                    "The mirror queue {:?} is imported as an ordinary queue: Hind does not send its messages to the mirror.",
-                    record.name
-                ));
-            }
+            warn_of_limits(cx, &record);
             let summary = QueueSummary {
                 name: record.name,
                 address: address.clone(),
@@ -151,5 +147,18 @@ impl Queues {
         Ok(self
             .mqtt
             .finish(cx.options, &mut cx.next_id, cx.sink, &mut cx.summary)?)
+    }
+}
+
+fn warn_of_limits(cx: &mut Context<'_>, QueueRecord { name, filter, .. }: &QueueRecord) {
+    if name.starts_with(MIRROR_PREFIX) {
+        cx.warn(format!(
+            "The mirror queue {name:?} is imported as an ordinary queue: Hind does not send its messages to the mirror."
+        ));
+    }
+    if Selector::parse(filter).is_err() {
+        cx.warn(format!(
+            "The filter {filter:?} of the queue {name:?} does not parse: the queue receives no new message until it is updated."
+        ));
     }
 }

@@ -69,7 +69,9 @@ impl Loader {
                     let what = format!("{length} bytes between two records are damaged");
                     cx.skip(self.journal.unreadable(place, what))?;
                 }
-                Found::TornTail => cx.warn(self.journal.unreadable(place, "").torn_tail()),
+                Found::TornTail => {
+                    cx.warn_of_torn_tail(&self.journal.files[file as usize].name, offset.into())
+                }
             }
         }
         cx.advance(bytes.len() as u64);

@@ -2,7 +2,7 @@
 //! What the journal knows of pages: which paged messages are consumed, and which transactions have committed.
 
 use hind_model::id::QueueId;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use crate::Error;
 use crate::context::Context;
@@ -32,8 +32,8 @@ pub(crate) struct Cursors {
     acknowledged: FxHashSet<Position>,
     /// The pages that a queue has consumed entirely.
     complete: FxHashSet<(QueueId, u64)>,
-    /// The committed transactions, with the number of their references that are not consumed.
-    transactions: FxHashMap<u64, i64>,
+    /// The committed transactions that have paged messages left.
+    committed: FxHashSet<u64>,
 }
 
 impl Cursors {
@@ -55,14 +55,8 @@ impl Cursors {
                 let Position { queue, page, .. } = Position::read(from)?;
                 self.complete.insert((queue, page));
             }
-            kind::PAGE_TRANSACTION => {
-                let (id, references) = (from.u64()?, i64::from(from.i32()?));
-                if !item.is_update {
-                    self.transactions.insert(id, references);
-                } else if let Some(left) = self.transactions.get_mut(&id) {
-                    *left -= references;
-                }
-            }
+            // Updates count the references down. Those of non-durable queues can reach 0 early, so only the deletion counts.
+            kind::PAGE_TRANSACTION if !item.is_update => drop(self.committed.insert(from.u64()?)),
             _ => {}
         }
         Some(())
@@ -76,10 +70,7 @@ impl Cursors {
         self.is_complete(at.queue, at.page) || self.acknowledged.contains(&at)
     }
 
-    /// Whether the transaction has committed and has messages left. Artemis ignores the paged messages of any other.
-    pub fn has_messages(&self, transaction: u64) -> bool {
-        self.transactions
-            .get(&transaction)
-            .is_some_and(|left| *left > 0)
+    pub fn has_committed(&self, transaction: u64) -> bool {
+        self.committed.contains(&transaction)
     }
 }

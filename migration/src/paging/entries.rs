@@ -62,10 +62,9 @@ impl<'a> Entries<'a> {
         };
         self.at = size;
         let what = format!("the last {} bytes of the page are damaged", size - start);
-        let unreadable = Unreadable::at(&self.page.name, start, what);
         match is_torn {
-            true => cx.warn(unreadable.torn_tail()),
-            false => cx.skip(unreadable)?,
+            true => cx.warn_of_torn_tail(&self.page.name, start),
+            false => cx.skip(Unreadable::at(&self.page.name, start, what))?,
         }
         Ok(None)
     }

@@ -172,7 +172,7 @@ impl Pages<'_> {
         at: &dyn Fn(QueueId) -> Position,
         unreadable: &dyn Fn(String) -> Unreadable,
     ) -> Result<(), Error> {
-        if let Some(transaction) = transaction.filter(|it| !self.cursors.has_messages(*it)) {
+        if let Some(transaction) = transaction.filter(|it| !self.cursors.has_committed(*it)) {
             if let Some(&branch) = self.branches.page_transactions.get(&transaction) {
                 self.branches.add_send(branch, stored, &routes);
             }
