@@ -154,7 +154,7 @@ fn store_messages(
         };
         if let Some(record) = queues.put(cx, stored, routes, origin)? {
             branches.note_imported(item.id, &record);
-            queues.mqtt.routed(&record);
+            queues.mqtt.routed(MessageId(item.id), &record);
             if !branches.acknowledged_in_pages.is_empty() {
                 ids.insert(record.message.id);
             }

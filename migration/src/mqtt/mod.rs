@@ -18,7 +18,7 @@ use std::sync::Arc;
 use hind_engine::storage::record::{
     ClientSessionRecord, MessageRecord, QueueRecord, Record, SubscriptionRecord,
 };
-use hind_model::id::{ClientSessionId, SubscriptionId};
+use hind_model::id::{ClientSessionId, MessageId, SubscriptionId};
 use hind_model::message::{Message, properties};
 
 use crate::settings::reason;
@@ -144,8 +144,9 @@ impl Mqtt {
     }
 
     /// Notes a message that goes to the journal, in case it is in flight to an MQTT client or on its publisher's own queue.
-    pub fn routed(&mut self, record: &MessageRecord) {
-        self.packets.routed(record);
+    /// `original` is its id in Artemis.
+    pub fn routed(&mut self, original: MessageId, record: &MessageRecord) {
+        self.packets.routed(original, record);
         self.queues.routed(record);
     }
 

@@ -16,8 +16,8 @@ use rustc_hash::FxHashMap;
 #[derive(Debug, Default)]
 pub(super) struct Packets {
     clients: BTreeMap<String, ClientPackets>,
-    /// The QoS and the queues of each message in flight. It has no queues unless it is in the journal.
-    messages: FxHashMap<MessageId, (Qos, Vec<QueueId>)>,
+    /// The id in Hind, the QoS and the queues of each message in flight, by its id in Artemis. It has no queues unless it is in the journal.
+    messages: FxHashMap<MessageId, (MessageId, Qos, Vec<QueueId>)>,
 }
 
 /// The packet ids of one client.
@@ -54,14 +54,15 @@ impl Packets {
         Ok(())
     }
 
-    pub fn routed(&mut self, record: &MessageRecord) {
+    pub fn routed(&mut self, original: MessageId, record: &MessageRecord) {
         let message = &record.message;
-        let Some((qos, queues)) = self.messages.get_mut(&message.id) else {
+        let Some((id, qos, queues)) = self.messages.get_mut(&original) else {
             return;
         };
         let stated = message.properties.get(properties::MQTT_QOS);
         let stated = stated.and_then(|it| Qos::from_number(it.as_integer()?.try_into().ok()?));
         let published = message.published.as_ref().map(|it| it.qos);
+        *id = message.id;
         *qos = published.or(stated).unwrap_or(Qos::ExactlyOnce);
         queues.extend(record.routes.iter().map(|route| route.queue));
     }
@@ -96,14 +97,14 @@ impl Packets {
         message: MessageId,
         granted: impl Fn(QueueId) -> Option<Qos>,
     ) -> Option<Flight> {
-        let (published, queues) = self.messages.get_mut(&message)?;
+        let (id, published, queues) = self.messages.get_mut(&message)?;
         let (place, qos) = queues.iter().enumerate().find_map(|(place, queue)| {
             let qos = granted(*queue)?.min(*published);
             (qos != Qos::AtMostOnce).then_some((place, qos))
         })?;
         Some(Flight {
             queue: queues.swap_remove(place),
-            message,
+            message: *id,
             qos,
             place: None,
         })
