@@ -195,6 +195,18 @@ fn a_transaction_that_lacks_a_record_is_named() {
 }
 
 #[test]
+fn deletions_hold_across_the_sweeps_of_a_long_journal() {
+    let first = (100..66_000).fold(
+        file(1).send(10).send(11).send(12).delete(10),
+        JournalFile::delete,
+    );
+    assert_eq!(
+        broker([first, file(2).delete(12)]).import().bodies("q"),
+        [11]
+    );
+}
+
+#[test]
 fn an_unknown_record_type_is_named_unless_the_record_is_deleted() {
     let unknown = || (99, vec![1, 2]);
     for files in [

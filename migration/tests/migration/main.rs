@@ -9,6 +9,7 @@ mod mqtt;
 mod mutation;
 mod paging;
 mod queues;
+mod recorded;
 mod recorded_state;
 mod settings;
 mod writer;

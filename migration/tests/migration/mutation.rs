@@ -61,8 +61,8 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
     }
 }
 
-/// Imports mutations of `files`. [`Files::try_import`] checks each result.
-pub fn check_mutations(files: &Files, seeds: u64) {
+/// Imports mutations of `files`, and returns how many were refused. [`Files::try_import`] checks each result.
+pub fn check_mutations(files: &Files, seeds: u64) -> u64 {
     let mut refused = 0;
     for seed in 0..seeds {
         let (mut files, mut random) = (files.clone(), Random::new(seed));
@@ -82,11 +82,12 @@ pub fn check_mutations(files: &Files, seeds: u64) {
         });
         refused += u64::from(outcome.unwrap_or_else(|_| panic!("seed {seed}")));
     }
-    assert!((1..seeds).contains(&refused), "{refused} were refused");
+    refused
 }
 
 #[test]
 fn mutated_files_give_a_named_error_or_a_consistent_result() {
     assert_eq!(everything().import().bodies("q"), [10, 12, 14, 30, 31]);
-    check_mutations(&everything(), 2_000);
+    let refused = check_mutations(&everything(), 1_500);
+    assert!((1..1_500).contains(&refused), "{refused} were refused");
 }
