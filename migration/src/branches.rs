@@ -60,7 +60,12 @@ impl Branches {
                 acknowledged: Vec::new(),
             });
             branches.read_records(cx, journal, prepared, index)?;
-            for live in live_messages(cx, journal, &prepared.items)? {
+            let (sent, orphans) = live_messages(cx, journal, &prepared.items)?;
+            for Item { id, place, .. } in orphans {
+                let what = format!("a prepared branch sends message {id}, whose record is missing");
+                cx.skip(journal.unreadable(*place, what))?;
+            }
+            for live in sent {
                 if let Some(stored) = payloads.message(cx, live.item)? {
                     branches.add_send(index, stored, &live.routes);
                 }

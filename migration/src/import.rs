@@ -10,7 +10,7 @@ use crate::bindings::Bindings;
 use crate::branches::Branches;
 use crate::context::Context;
 use crate::journal::files::{self, File};
-use crate::journal::{Journal, Payloads, kind, load};
+use crate::journal::{Item, Journal, Payloads, kind, load};
 use crate::message::Reader;
 use crate::mqtt::{Mqtt, PACKET_ID};
 use crate::paging::{Cursors, Pages, folders};
@@ -118,6 +118,18 @@ fn read_other_records(
     Ok(())
 }
 
+/// Such a reference need not be damage. If Artemis restarts after it has reclaimed the file of a consumed message, it may reclaim
+/// the acknowledgement before the reference.
+fn warn_of_orphans(cx: &mut Context<'_>, journal: &Journal, orphans: &[&Item]) {
+    if let Some(first) = orphans.first() {
+        let first = journal.unreadable(first.place, format!("message {}", first.id));
+        cx.warn(format!(
+            "{} references have no message and are ignored, as in Artemis (the first: {first}). Their messages were consumed, unless a journal file is missing.",
+            orphans.len()
+        ));
+    }
+}
+
 /// Stores the live messages of the journal. Returns their ids if paged messages will join them.
 fn store_messages(
     cx: &mut Context<'_>,
@@ -126,7 +138,8 @@ fn store_messages(
     branches: &mut Branches,
 ) -> Result<FxHashSet<MessageId>, Error> {
     const PROGRESS_EVERY: usize = 4_096;
-    let live = live_messages(cx, journal, &journal.items)?;
+    let (live, orphans) = live_messages(cx, journal, &journal.items)?;
+    warn_of_orphans(cx, journal, &orphans);
     let step = total_size(&journal.files) / (live.len() / PROGRESS_EVERY + 1) as u64;
     let (mut payloads, mut ids) = (Payloads::new(journal), FxHashSet::default());
     for (

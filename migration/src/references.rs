@@ -36,16 +36,17 @@ pub(crate) fn is_of_message(kind: u8) -> bool {
 }
 
 /// The live messages among `items` in Artemis's order of delivery, which is that of their references and not of their ids.
+/// Also returns a reference to each message whose own record is missing.
 pub(crate) fn live_messages<'a>(
     cx: &mut Context<'_>,
     journal: &Journal,
     items: &'a [Item],
-) -> Result<Vec<Live<'a>>, Error> {
+) -> Result<(Vec<Live<'a>>, Vec<&'a Item>), Error> {
     let positions = items.iter().enumerate();
     let positions = positions.filter(|(_, item)| is_of_message(item.kind));
     let mut by_id: Vec<(u64, usize)> = positions.map(|(at, item)| (item.id, at)).collect();
     by_id.sort_unstable();
-    let (mut live, mut updates) = (Vec::new(), Vec::new());
+    let (mut live, mut orphans, mut updates) = (Vec::new(), Vec::new(), Vec::new());
     for records in by_id.chunk_by(|a, b| a.0 == b.0) {
         let mut message = None;
         updates.clear();
@@ -65,16 +66,12 @@ pub(crate) fn live_messages<'a>(
                 routes,
                 position,
             }),
-            (Some((position, _)), None) => {
-                let Item { id, place, .. } = items[position];
-                let what = format!("message {id} is on a queue, but its record is missing");
-                cx.skip(journal.unreadable(place, what))?;
-            }
+            (Some((position, _)), None) => orphans.push(&items[position]),
             (None, _) => {}
         }
     }
     live.sort_unstable_by_key(|it| it.position);
-    Ok(live)
+    Ok((live, orphans))
 }
 
 fn read_update(item: &Item) -> Option<(QueueId, Update)> {

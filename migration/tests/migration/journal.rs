@@ -114,10 +114,19 @@ fn a_zeroed_record_in_the_middle_is_damage() {
 
 #[test]
 fn a_reference_whose_message_is_missing_is_named() {
-    let (why, _) = broker([file(2).update(10, reference(Q))]).refusal();
-    assert!(why.ends_with("message 10 is on a queue, but its record is missing"));
+    let warnings = broker([file(2).update(10, reference(Q))])
+        .import()
+        .summary
+        .warnings;
+    assert!(warnings[0].contains("journal/0.amq, offset 16: message 10"));
+    let prepared = file(2).within(90).update(10, reference(Q)).prepare(1, "x");
+    let (why, _) = broker([prepared]).refusal();
+    assert!(
+        why.ends_with("message 10, whose record is missing"),
+        "{why}"
+    );
     let reclaimed = file(2).update(10, reference(Q)).delete(10);
-    assert_eq!(broker([reclaimed]).import().bodies("q"), [0; 0]);
+    assert_eq!(broker([reclaimed]).import().summary.warnings, [""; 0]);
 }
 
 /// The old file has 10 and 11; its compacted form has 12 instead of 11, to tell the two apart.
