@@ -2,6 +2,7 @@
 //! Reads the data directory of a stopped or killed Artemis broker, and turns it into Hind's records.
 //!
 //! The crate is pure: the host supplies the files as a [`Source`], and stores the result as a [`Sink`].
+#![forbid(unsafe_code)]
 
 mod activity;
 mod bindings;

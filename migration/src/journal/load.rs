@@ -10,8 +10,8 @@ use super::{Item, Journal, Place, Prepared, kind};
 use crate::Error;
 use crate::context::{Context, ID_END, has_shrunk};
 
-/// The fewest deletions for which the records are swept.
-const SWEEP_MIN: usize = 1 << 16;
+/// The fewest deletions for which the records are pruned.
+const PRUNE_MIN: usize = 1 << 16;
 
 /// A transaction that has not ended.
 #[derive(Debug, Default)]
@@ -75,9 +75,9 @@ impl Loader {
             }
         }
         cx.advance(bytes.len() as u64);
-        // A sweep takes time in proportion to the records, so it waits for as many deletions.
-        if self.deleted.len() > SWEEP_MIN.max(self.journal.items.len() / 8) {
-            self.sweep();
+        // Pruning takes time in proportion to the records, so it waits for as many deletions.
+        if self.deleted.len() > PRUNE_MIN.max(self.journal.items.len() / 8) {
+            self.prune();
         }
         Ok(())
     }
@@ -149,13 +149,13 @@ impl Loader {
         open
     }
 
-    fn sweep(&mut self) {
+    fn prune(&mut self) {
         let deleted = std::mem::take(&mut self.deleted);
         self.journal.items.retain(|it| !deleted.contains(&it.id));
     }
 
     fn finish(mut self, cx: &mut Context<'_>) -> Result<Journal, Error> {
-        self.sweep();
+        self.prune();
         let mut open = Vec::from_iter(self.open);
         open.sort_unstable_by_key(|(id, it)| {
             let place = it.prepared.as_ref().map(|(at, ..)| (at.file, at.offset));

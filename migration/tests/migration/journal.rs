@@ -204,7 +204,7 @@ fn a_transaction_that_lacks_a_record_is_named() {
 }
 
 #[test]
-fn deletions_hold_across_the_sweeps_of_a_long_journal() {
+fn deletions_hold_after_a_long_journal_is_pruned() {
     let first = (100..66_000).fold(
         file(1).send(10).send(11).send(12).delete(10),
         JournalFile::delete,
