@@ -23,7 +23,7 @@ pub(crate) fn store(
     bindings: &Bindings,
     mqtt: &mut Mqtt,
 ) -> Result<(), Error> {
-    let mut orphans = 0;
+    let (mut orphans, mut of_producers) = (0, Vec::new());
     for item in journal
         .items
         .iter()
@@ -42,7 +42,7 @@ pub(crate) fn store(
             .get(&cache)
             .filter(|_| !is_internal(&cache))
         {
-            store_id(cx, address.name.clone(), id)?;
+            of_producers.push((&address.name, id));
             cx.count("duplicate ids", 1);
         } else if let Some(address) = cache.strip_prefix(BRIDGE_PREFIX)
             && let Some((node, number)) = id.split_first_chunk()
@@ -56,12 +56,45 @@ pub(crate) fn store(
             orphans += 1;
         }
     }
+    store_of_producers(cx, &of_producers)?;
     if orphans > 0 {
         cx.warn(format!(
             "{orphans} duplicate ids belong to no existing address and are not imported: a message with one of them is accepted again."
         ));
     }
     Ok(())
+}
+
+/// Artemis keeps a text id as UTF-16 and Hind as UTF-8, and the record does not say whether an id was text or bytes.
+///
+/// An id that is at least half ASCII is text. Any other that could be text is stored in both forms, the less likely text first, so
+/// that a full cache evicts the guesses.
+fn store_of_producers(cx: &mut Context<'_>, ids: &[(&Arc<str>, &[u8])]) -> Result<(), Error> {
+    let is_certain =
+        |text: &String| 2 * text.matches(|it: char| it.is_ascii()).count() >= text.chars().count();
+    for &(address, id) in ids {
+        if let Some(guess) = printable_text(id).filter(|text| !is_certain(text)) {
+            store_id(cx, address.clone(), guess.as_bytes())?;
+        }
+    }
+    for &(address, id) in ids {
+        let text = printable_text(id).filter(is_certain);
+        store_id(
+            cx,
+            address.clone(),
+            text.as_ref().map_or(id, String::as_bytes),
+        )?;
+    }
+    Ok(())
+}
+
+fn printable_text(id: &[u8]) -> Option<String> {
+    let (units, []) = id.as_chunks() else {
+        return None;
+    };
+    let chars = char::decode_utf16(units.iter().copied().map(u16::from_le_bytes));
+    let is_printable = |it: &char| !it.is_control() || it.is_whitespace();
+    chars.map(|it| it.ok().filter(is_printable)).collect()
 }
 
 fn store_id(cx: &mut Context<'_>, address: Arc<str>, id: &[u8]) -> Result<(), Error> {
