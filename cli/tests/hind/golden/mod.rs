@@ -2,6 +2,7 @@
 //! The data directories in `conformance/golden`, written by earlier builds, open with this one and hold what was sent.
 
 mod amqp;
+mod artemis;
 mod data_tools;
 mod mqtt;
 mod pattern;
@@ -93,6 +94,11 @@ fn connect(port: u16) -> TcpStream {
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+fn from_hex(digits: &str) -> Vec<u8> {
+    let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal");
+    (0..digits.len()).step_by(2).map(byte).collect()
 }
 
 fn text(value: &Value) -> &str {

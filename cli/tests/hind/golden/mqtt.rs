@@ -6,7 +6,7 @@ use std::net::TcpStream;
 
 use serde_json::{Value, json};
 
-use super::{hex, text};
+use super::{from_hex, hex, text};
 
 const CONNACK: u8 = 2;
 const PUBLISH: u8 = 3;
@@ -15,9 +15,7 @@ const PINGRESP: u8 = 13;
 
 /// Sends `packets` (hexadecimal, CONNECT first). Returns the next `count` packets, and any that precede the answer to a ping.
 pub fn exchange(port: u16, packets: &[Value], count: usize) -> Value {
-    let digits: String = packets.iter().map(text).collect();
-    let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal");
-    let bytes: Vec<u8> = (0..digits.len()).step_by(2).map(byte).collect();
+    let bytes = from_hex(&packets.iter().map(text).collect::<String>());
     let is_version_5 = bytes[2..].starts_with(b"\0\x04MQTT\x05");
     let mut socket = super::connect(port);
     socket.write_all(&bytes).expect("sent");

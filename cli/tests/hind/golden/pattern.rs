@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::{list, text};
+use super::{from_hex, list, text};
 
 /// A string, or `{"$repeat": [string, count]}`.
 fn expand(pattern: &Value) -> String {
@@ -13,10 +13,30 @@ fn expand(pattern: &Value) -> String {
     }
 }
 
+/// How the recordings of Artemis name a body.
+fn digest(body: &[u8]) -> String {
+    const MODULUS: u32 = 65_521;
+    let (low, high) = body.iter().fold((1, 0), |(low, high), byte| {
+        let low = (low + u32::from(*byte)) % MODULUS;
+        (low, (high + low) % MODULUS)
+    });
+    format!("{} bytes, Adler-32 {:08x}", body.len(), high << 16 | low)
+}
+
 /// Whether `found` is as `pattern` says. `null` stands for an absent member too.
 pub fn matches(pattern: &Value, found: &Value) -> bool {
     if pattern.get("$repeat").is_some() {
         return *found == expand(pattern);
+    }
+    if let Some(expected) = pattern.get("$text") {
+        return found
+            .as_str()
+            .is_some_and(|it| *expected == digest(it.as_bytes()));
+    }
+    if let Some(expected) = pattern.get("$bytes") {
+        return found
+            .as_str()
+            .is_some_and(|it| *expected == digest(&from_hex(it)));
     }
     if let Some(parts) = pattern.get("$contains") {
         let has = |part| found.as_str().is_some_and(|it| it.contains(&expand(part)));
@@ -52,6 +72,16 @@ fn a_pattern_matches_what_it_describes_and_nothing_else() {
         (json!([1]), json!([1]), json!([1, 1])),
         (json!({"$repeat": ["ab", 2]}), json!("abab"), json!("ab")),
         (json!({"$contains": ["a", "b"]}), json!("bca"), json!("ac")),
+        (
+            json!({"$text": "2 bytes, Adler-32 012600c4"}),
+            json!("ab"),
+            json!("ba"),
+        ),
+        (
+            json!({"$bytes": "2 bytes, Adler-32 012600c4"}),
+            json!("6162"),
+            json!("6261"),
+        ),
         (json!({"$lacks": "a"}), json!(["b"]), json!(["a", "b"])),
     ] {
         assert!(matches(&pattern, &right), "{pattern} {right}");
