@@ -59,17 +59,18 @@ install_node() {
 
 maven() { within 900 mvn --quiet --batch-mode "$@"; }
 
+# unpack_artemis GROUP VERSION FOLDER
 unpack_artemis() {
-    maven dependency:copy -Dartifact="org.apache.activemq:apache-artemis:$artemis_version:tar.gz:bin" -DoutputDirectory="$1"
-    tar -xzf "$1"/*.tar.gz -C "$1"
-    rm "$1"/*.tar.gz
+    maven dependency:copy -Dartifact="$1:apache-artemis:$2:tar.gz:bin" -DoutputDirectory="$3"
+    tar -xzf "$3"/*.tar.gz -C "$3"
+    rm "$3"/*.tar.gz
 }
 
 # Maven's local repository is not safe for concurrent downloads, so everything is fetched before the suites start.
 install_java() {
     local entry
     needs java mvn "$python"
-    cached artemis "$artemis_version" unpack_artemis
+    cached artemis "$artemis_version" unpack_artemis org.apache.activemq "$artemis_version"
     # jms:jakarta is Artemis's client 2.57, which the HA suites use too.
     for entry in jms:old jms:jakarta jms:hornetq amqp_jms:jakarta; do
         maven --file "conformance/interop/${entry%:*}/pom.xml" --activate-profiles "${entry#*:}" dependency:resolve

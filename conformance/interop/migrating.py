@@ -11,6 +11,7 @@ import os
 import resource
 import shutil
 import sys
+import traceback
 from collections import Counter
 from contextlib import closing
 from pathlib import Path
@@ -135,7 +136,12 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    status = main()
-    sys.stdout.flush()
-    # The JVM would wait for the threads of clients whose broker was killed.
-    os._exit(status)
+    status = 1
+    try:
+        status = main()
+    except Exception:
+        traceback.print_exc()
+    finally:
+        # The JVM would wait for the threads of clients whose broker was killed.
+        sys.stdout.flush()
+        os._exit(status)

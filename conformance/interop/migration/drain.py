@@ -15,7 +15,7 @@ from jpype import JException
 
 from differential.part import Answer
 from migration import mqtt
-from migration.clients import JMS_PROTOCOLS, Clients
+from migration.clients import JMS_PROTOCOLS, TRANSACTED, Clients
 from migration.describe import describe
 from migration.workload import DUPLICATE_IDS
 
@@ -33,7 +33,8 @@ TM_SCAN = 0x01800000
 class Drain:
     def __init__(self, clients: Clients, seed: int) -> None:
         self.clients, self.prefix = clients, f"s{seed}"
-        self.sessions = {protocol: clients.session(protocol) for protocol in JMS_PROTOCOLS}
+        # Outside a transaction, Artemis 2.19 now and then never confirms an acknowledgement.
+        self.sessions = {protocol: clients.session(protocol, TRANSACTED) for protocol in JMS_PROTOCOLS}
         self.state: State = {}
 
     def run(self) -> State:
@@ -52,21 +53,21 @@ class Drain:
 
     def queues(self) -> dict[str, Answer]:
         wanted = json.dumps({"field": "address", "operation": "CONTAINS", "value": f"{self.prefix}."})
-        slashed = json.dumps({"field": "address", "operation": "CONTAINS", "value": f"{self.prefix}/"})
-        pages = [json.loads(self.clients.call("broker", "listQueues", options, 1, 1000)) for options in (wanted, slashed)]
-        return {queue["name"]: queue for page in pages for queue in page["data"] if self.is_own(queue["name"])}
+        listed = json.loads(self.clients.call("broker", "listQueues", wanted, 1, 1000))["data"]
+        return {queue["name"]: queue for queue in listed if self.is_own(queue["name"])}
 
     def read_queues(self) -> None:
         for name, queue in self.queues().items():
             fields = [field for field in QUEUE_FIELDS if field in queue and (field != "messageCount" or ".paged." not in name)]
-            self.state[f"queue {name}"] = {field: str(queue[field]).lower() for field in fields}
+            # Artemis 2.31 names an MQTT subscription's queue by its filter as written; earlier and later versions and Hind translate it.
+            self.state[f"queue {name.replace('/', '.').replace('+', '*')}"] = {field: str(queue[field]).lower() for field in fields}
         for name in filter(self.is_own, self.clients.attribute("broker", "addressNames")):
             self.state[f"address {name}"] = {"routingTypes": sorted(self.clients.attribute(f"address.{name}", "routingTypes")),
                                              "paused": self.clients.attribute(f"address.{name}", "paused")}
 
     def read_settings(self) -> None:
         call, attribute = self.clients.call, self.clients.attribute
-        self.state["broker"] = {"nodeID": attribute("broker", "nodeID")}
+        self.state["broker"] = {"nodeID": attribute("broker", "nodeID"), "written by": self.clients.broker.version}
         settings = json.loads(call("broker", "getAddressSettingsAsJSON", f"{self.prefix}.failing.mixed"))
         self.state["address settings"] = {"deadLetterAddress": settings.get("deadLetterAddress", settings.get("DLA")),
                                           **{name: settings[name] for name in ("expiryAddress", "maxDeliveryAttempts")}}
@@ -96,7 +97,8 @@ class Drain:
         for message in listed:
             key = next(value for name, value in message.items() if name.rpartition(".")[2] == "key")
             due = [int(value) for name, value in message.items() if name.endswith(("_AMQ_SCHED_DELIVERY", "x-opt-delivery-time"))]
-            self.state[f"scheduled {key}"] = {"due": max(due, default=None)}
+            # Artemis 2.31 lists no times after a restart.
+            self.state[f"scheduled {key}"] = {} if self.clients.broker.version.startswith("2.31.") else {"due": max(due)}
 
     def waiting(self) -> Iterator[str]:
         """The queues with messages to deliver. Each prepared branch holds one message, until `end_branches`."""
@@ -114,9 +116,11 @@ class Drain:
         pending, last_progress = list(names), time.monotonic()
         while pending and time.monotonic() - last_progress < STALLED_SECONDS:
             for name in pending:
-                while (message := consumers[name].receive(20)) is not None:
+                while (message := consumers[name].receive(5)) is not None:
                     received[name].append(describe(message))
                     last_progress = time.monotonic()
+            for session in self.sessions.values():
+                session.commit()
             pending = [name for name in self.waiting() if name in names]
         for name, messages in received.items():
             consumers[name].close()
@@ -154,7 +158,7 @@ class Drain:
             self.clients.call(f"queue.{self.prefix}.scheduled.mixed", "deliverScheduledMessages", "")
 
     def probe(self) -> None:
-        session = self.sessions["core"]
+        session = self.clients.session("core")
         probes = [("unique", {"_AMQ_DUPL_ID": f"id-{number}"}) for number in range(DUPLICATE_IDS)]
         probes += [(queue, {"color": color}) for queue in ("source", "filtered") for color in ("red", "blue")]
         with closing(session.createProducer(None)) as producer:

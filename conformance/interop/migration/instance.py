@@ -36,7 +36,7 @@ configure = changes(
 
 
 class Instance(Broker):
-    """Created once by the Artemis in `distribution`. Each `run` starts from a given data folder."""
+    """Created once by the Artemis in `distribution`. Each `run` starts from a given data folder, or afresh."""
 
     def __init__(self, distribution: Path, hind: Path) -> None:
         flags = ["--nio", "--no-autotune", "--no-web", "--no-hornetq-acceptor"]
@@ -60,6 +60,7 @@ class Instance(Broker):
         # Without JMX authorisation, the broker starts sooner.
         management = self.instance / "etc" / "management.xml"
         management.write_text(re.sub(r"<authorisation>.*</authorisation>", "", management.read_text(), flags=re.DOTALL))
+        shutil.copytree(self.instance / "etc", self.home / "etc")
         return self
 
     def run(self, program: Program, data: Path | None) -> None:
@@ -67,6 +68,10 @@ class Instance(Broker):
         shutil.rmtree(self.data, ignore_errors=True)
         if data:
             shutil.copytree(data, self.data)
+        else:
+            # Hind writes users into files there.
+            shutil.rmtree(self.instance / "etc")
+            shutil.copytree(self.home / "etc", self.instance / "etc")
         self.running = program
         self.start()
 

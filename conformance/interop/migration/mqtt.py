@@ -22,7 +22,7 @@ SESSIONS = {"old": (4, {"mqtt/+/a": 1, "mqtt/b/#": 2}), "new": (5, {"mqtt/#": 2}
 TOPICS = ("mqtt.x.a", "mqtt.b", "mqtt.b.c", "mqtt.other")
 UNRELEASED_ID = 77
 # For each filter, the topic of the message that ends its drain.
-LAST_TOPICS = {"mqtt/+/a": "mqtt/x/a", "mqtt/b/#": "mqtt/b", "mqtt/#": "mqtt/last", "flight/one": "flight/one", "flight/two": "flight/two"}
+LAST_TOPICS = {"mqtt/+/a": "mqtt/x/a", "mqtt/b/#": "mqtt/b/c", "mqtt/#": "mqtt/last", "flight/one": "flight/one", "flight/two": "flight/two"}
 LAST = b"last"
 
 
@@ -120,7 +120,11 @@ def drain(clients: Clients, prefix: str) -> dict[str, Answer]:
     client.send(packet(SUBSCRIBE, b"\0\1" + client.properties({}) + text(f"{prefix}/retained/#") + b"\2", 2))
     early = list(iter(lambda: next_packet(client, until=SUBACK), None))
     mark_end("retained/last", LAST)
-    return state | described("retained", sorted(read(client, LAST, 1, early)[0], key=lambda it: it.topic))
+    state |= described("retained", sorted(read(client, LAST, 1, early)[0], key=lambda it: it.topic))
+    if clients.is_oldest:
+        # It sets DUP on first deliveries too.
+        return {cell: {name: value for name, value in fields.items() if name != "dup"} for cell, fields in state.items()}
+    return state
 
 
 def next_packet(client: RawMqtt, until: int | None = None) -> Packet:

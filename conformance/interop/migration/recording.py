@@ -8,6 +8,7 @@ from pathlib import Path
 
 from differential.part import Answer
 from migration.drain import State
+from migration.intended import expected_order
 from migration.workload import DUPLICATE_IDS
 
 NUMBERS = {"priority": "JMSPriority", "timestamp": "JMSTimestamp", "expiration": "JMSExpiration"}
@@ -41,21 +42,21 @@ def message(fields: Answer) -> Answer:
 
 def steps(state: State, prefix: str) -> Iterator[Answer]:
     yield manage("broker", "getNodeID", state["broker"]["nodeID"])
-    yield manage("broker", "getDivertNames", [cell.removeprefix("divert ") for cell in state if cell.startswith("divert ")])
+    yield manage("broker", "getDivertNames", sorted(cell.removeprefix("divert ") for cell in state if cell.startswith("divert ")))
     yield manage("broker", "getAddressSettingsAsJSON", state["address settings"], f"{prefix}.failing.mixed")
     yield manage("broker", "listPreparedTransactions", [{"$contains": []}] * len(state["branches"]))
     for cell, queue in state.items():
         if not cell.startswith("queue "):
             continue
         name = cell.removeprefix("queue ")
-        keys = state.get(f"order first {name}", {}).get("keys")
+        keys = expected_order(state, f"first {name}") if f"order first {name}" in state else []
         if queue["paused"] == "true":
             yield manage(f"queue.{name}", "isPaused", True)
         if keys:
             destination = name if queue["address"] == name else f"topic://{queue['address']}::{name}"
             yield {"core": destination, "expect": [message(state[f"message first {name} {key}"]) for key in keys]}
         if "messageCount" in queue:
-            yield manage(f"queue.{name}", "getMessageCount", int(queue["messageCount"]) - len(keys or []))
+            yield manage(f"queue.{name}", "getMessageCount", int(queue["messageCount"]) - len(keys))
         elif ".xa." not in name:
             yield manage(f"queue.{name}", "getMessageCount", 0)
     unique = f"{prefix}.unique.mixed"

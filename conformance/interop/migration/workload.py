@@ -185,7 +185,8 @@ class Workload:
         for protocol in JMS_PROTOCOLS:
             queue = self.name("retried", protocol)
             for _ in range(2):
-                self.send(protocol, queue, self.draft())
+                # Artemis 2.31 does not tell an AMQP consumer the delivery count of a large message.
+                self.send(protocol, queue, self.draft(200 if protocol == "amqp" else None))
             self.take(protocol, queue, self.random.randint(1, 2), is_committed=False)
 
     def transact(self) -> None:
