@@ -11,6 +11,8 @@ pub struct Activity {
     pub activated: u64,
     /// The id of the latest record of either kind; 0 if there is none.
     pub last: u64,
+    /// There may be a store-and-forward queue. Otherwise the cluster had no other node.
+    pub has_members: bool,
 }
 
 /// An add record with a payload of eight bytes.
@@ -18,6 +20,8 @@ const RECORD: usize = 31;
 const ADD: u8 = 11;
 /// The length of the payload, and the user type of an id counter.
 const ID_COUNTER: [u8; 5] = [0, 0, 0, 8, 24];
+/// What the name of a store-and-forward queue has after its configurable prefix, in UTF-16.
+const FORWARDING: &[u8] = b"s\0f\0.\0";
 
 impl Activity {
     /// Takes in the content of one bindings file.
@@ -25,6 +29,7 @@ impl Activity {
         let Some((header, records)) = file.split_first_chunk::<16>() else {
             return;
         };
+        self.has_members |= memchr::memmem::find(records, FORWARDING).is_some();
         let number = |bytes: &[u8]| bytes.iter().fold(0, |all, it| all << 8 | u64::from(*it));
         for record in records.windows(RECORD) {
             // A record with another file id is left from an earlier use of the file.

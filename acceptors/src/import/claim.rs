@@ -24,10 +24,8 @@ const SKEW_MAX: u64 = 5_000;
 /// The traces in one broker's files.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Claim {
-    /// The node id in `server.lock`, or else in the one that Artemis has moved to `oldreplica.N`.
+    /// The node id in `server.lock`. A replica moves the file away when it starts, and writes it when it takes over or stops.
     pub node: Option<NodeId>,
-    /// `server.lock` has a node id. A replica moves the file away when it starts, and writes it when it takes over or stops.
-    pub has_lock: bool,
     /// `server.activation.sequence`, which only a pair with a lock manager has; otherwise 0.
     pub sequence: u64,
     pub activity: Activity,
@@ -49,7 +47,6 @@ impl Claim {
         let bindings = foreign::bindings(&directories.bindings)?;
         let mut claim = Self {
             node: content.map(|(_, id)| NodeId(id)),
-            has_lock: content.is_some(),
             sequence: sequence.try_into().unwrap_or(0),
             activity: activity(&bindings)?,
             ..Self::default()
@@ -69,10 +66,6 @@ impl Claim {
             let last = activity(&foreign::bindings(&folder)?)?.last;
             claim.moved_away = claim.moved_away.max(last);
         }
-        for folder in moved_copies(locks)?.iter().rev() {
-            let content = LockFile::artemis_content(&folder.join(LockFile::NAME))?;
-            claim.node = claim.node.or(content.map(|(_, id)| NodeId(id)));
-        }
         Ok(claim)
     }
 
@@ -82,9 +75,16 @@ impl Claim {
     /// Why that cannot be told.
     pub fn is_later_than(&self, peer: &Self, is_primary: bool) -> Result<bool, &'static str> {
         let is_tie_safe = self.sequence > 0 && self.sequence == peer.sequence;
-        let rank = |it: &Self| (it.has_lock, it.sequence, it.activity.last, it.was_active);
+        let rank = |it: &Self| {
+            (
+                it.node.is_some(),
+                it.sequence,
+                it.activity.last,
+                it.was_active,
+            )
+        };
         let is_later = match rank(self).cmp(&rank(peer)) {
-            _ if !self.has_lock && !peer.has_lock => return Err("both were replicas"),
+            _ if self.node.is_none() && peer.node.is_none() => return Err("both were replicas"),
             Ordering::Equal if is_tie_safe => is_primary,
             Ordering::Equal => return Err("their files show the same last activation"),
             order => order == Ordering::Greater,
@@ -109,7 +109,7 @@ impl Claim {
     pub fn to_json(&self) -> Value {
         json!({
             "node": self.node.map(|it| it.to_string()),
-            "hasLock": self.has_lock,
+            "hasMembers": self.activity.has_members,
             "sequence": self.sequence,
             "activated": self.activity.activated,
             "last": self.activity.last,
@@ -125,11 +125,11 @@ impl Claim {
                 .as_str()
                 .and_then(Uuid::parse)
                 .map(|it| NodeId(it.0)),
-            has_lock: json["hasLock"].as_bool()?,
             sequence: json["sequence"].as_u64()?,
             activity: Activity {
                 activated: json["activated"].as_u64()?,
                 last: json["last"].as_u64()?,
+                has_members: json["hasMembers"].as_bool()?,
             },
             moved_away: json["movedAway"].as_u64()?,
             was_active: json["wasActive"].as_bool()?,
@@ -138,14 +138,9 @@ impl Claim {
     }
 }
 
-/// The folders to which a starting Artemis replica has moved the content of this directory, oldest first.
+/// The folders to which a starting Artemis replica has moved the content of this directory.
 pub(super) fn moved_copies(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut folders = foreign::find(directory, |it| it.starts_with("oldreplica."))?;
-    folders.sort_by_key(|it| {
-        it.extension()
-            .and_then(|it| it.to_str()?.parse::<u64>().ok())
-    });
-    Ok(folders)
+    foreign::find(directory, |it| it.starts_with("oldreplica."))
 }
 
 fn activity(bindings: &[PathBuf]) -> io::Result<Activity> {

@@ -25,11 +25,8 @@ pub(super) struct Output<'a> {
 
 impl<'a> Output<'a> {
     /// The directories must exist, be locked, and hold no files of Hind.
-    pub fn new(directories: &'a Directories, options: JournalOptions) -> io::Result<Self> {
-        let options = JournalOptions {
-            pool_files: Some(0),
-            ..options
-        };
+    pub fn new(directories: &'a Directories, mut options: JournalOptions) -> io::Result<Self> {
+        options.pool_files = Some(0);
         Ok(Self {
             directories,
             journal: Disk::open_unchecked(directories, options)?,

@@ -6,8 +6,7 @@ use std::io;
 use hind_config::Settings;
 use hind_ha::identity::NodeId;
 
-use super::claim::{self, Claim};
-use super::{Decision, Importer};
+use super::{Decision, Importer, claim};
 use crate::disk::foreign;
 use crate::disk::import_marker::{Fingerprint, Marker, Stage};
 use crate::options::Directories;
@@ -16,7 +15,6 @@ use crate::startup::pairing;
 /// Artemis's data that is neither imported nor left aside yet.
 pub(super) struct Pending {
     pub files: Fingerprint,
-    pub claim: Claim,
     /// An import of these very files has begun, so the choice between the brokers of a pair is made.
     is_begun: bool,
 }
@@ -26,13 +24,24 @@ impl Pending {
     ///
     /// # Errors
     /// The broker must not start, or a directory cannot be read.
-    pub fn find(settings: &Settings, directories: &Directories) -> io::Result<Option<Self>> {
+    pub fn find(
+        settings: &Settings,
+        directories: &Directories,
+        importer: Importer,
+    ) -> io::Result<Option<Self>> {
         if !settings.persistence_enabled {
             return Ok(None);
         }
         let files = Fingerprint::take(directories)?;
         let marker = Marker::read(&directories.journal)?;
         let is_pending = match &marker {
+            // The operator may turn to this copy, until the broker has begun to replicate.
+            Some(marker) if marker.stage == Stage::LeftAside => {
+                importer == Importer::This
+                    && !files.is_empty()
+                    && foreign::find(&directories.journal, |it| it.starts_with("hind-data-"))?
+                        .is_empty()
+            }
             Some(marker) => {
                 marker.stage == Stage::Importing && (!files.is_empty() || marker.files.is_empty())
             }
@@ -48,14 +57,13 @@ impl Pending {
             // The other broker of a shared store may have begun its import meanwhile.
             return match foreign::refuse_journals(directories) {
                 Err(_) if Marker::read(&directories.journal)? != marker => {
-                    Self::find(settings, directories)
+                    Self::find(settings, directories, importer)
                 }
                 outcome => outcome.map(|()| None),
             };
         }
         Ok(Some(Self {
             is_begun: marker.is_some_and(|it| it.files == files && !files.is_empty()),
-            claim: Claim::read(directories)?,
             files,
         }))
     }
@@ -64,7 +72,12 @@ impl Pending {
     ///
     /// # Errors
     /// The operator's choice cannot be followed.
-    pub fn decide(&self, settings: &Settings, importer: Importer) -> io::Result<Option<Decision>> {
+    pub fn decide(
+        &self,
+        settings: &Settings,
+        importer: Importer,
+        node: Option<NodeId>,
+    ) -> io::Result<Option<Decision>> {
         let Some(pair) = pairing::pair_settings(settings) else {
             return match importer {
                 Importer::Peer => Err(io::Error::other(
@@ -76,7 +89,7 @@ impl Pending {
             };
         };
         let named = |which: &str| format!("--import-on names {which}.");
-        Ok(match (importer, self.claim.node) {
+        Ok(match (importer, node) {
             (Importer::LastActive, _) => self
                 .is_begun
                 .then(|| Decision::Import("An earlier attempt was interrupted.".to_owned())),
@@ -86,12 +99,12 @@ impl Pending {
                      import on the peer",
                 ));
             }
-            (Importer::This, Some(_)) => Some(Decision::Import(named("this broker"))),
+            (Importer::This, _) => Some(Decision::Import(named("this broker"))),
             (Importer::Peer, Some(node)) => Some(Decision::Replicate(node, named("the peer"))),
             (Importer::Peer, None) if !pair.primary => {
                 Some(Decision::Replicate(NodeId::NONE, named("the peer")))
             }
-            (_, None) => {
+            (Importer::Peer, None) => {
                 return Err(io::Error::other(
                     "this broker was a replica of Artemis, and has no server.lock with the node id. Copy that file from its \
                      peer, and run with --import-on again",

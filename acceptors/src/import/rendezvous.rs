@@ -80,24 +80,34 @@ impl Member {
         self.peer.as_deref() == Some(address)
     }
 
+    /// Whether `other`, which has no node id, can only be the replica of this broker.
+    fn accepts_unnamed(&self, other: &Self) -> bool {
+        let is_only_node = !self.claim.activity.has_members && !other.claim.activity.has_members;
+        other.claim.node.is_none()
+            && (self.names(&other.address) || !self.group.is_empty() || is_only_node)
+    }
+
     /// What follows from meeting another waiting broker; `None` if it is not the peer. Both come to the same result.
     fn meet(&self, other: &Self) -> Option<io::Result<Decision>> {
+        let is_opposite = self.primary != other.primary && self.group == other.group;
+        let address = &other.address;
         let is_peer = match (self.claim.node, other.claim.node) {
-            (Some(own), Some(theirs)) => own == theirs,
-            // A replica that was killed has no node id.
-            _ => {
-                self.primary != other.primary
-                    && self.group == other.group
-                    && (self.names(&other.address)
-                        || other.names(&self.address)
-                        || !self.group.is_empty())
+            (Some(own), Some(theirs)) if own == theirs => self.address != *address || is_opposite,
+            (Some(_), Some(_))
+                if is_opposite && self.names(address) && other.names(&self.address) =>
+            {
+                return Some(Err(io::Error::other(format!(
+                    "Artemis's data here and that of the peer {address} have different node ids. {CHOOSE}"
+                ))));
             }
+            (Some(_), Some(_)) => false,
+            // A replica that was killed has no node id, and must not be taken for that of another node.
+            _ => is_opposite && (self.accepts_unnamed(other) || other.accepts_unnamed(self)),
         };
-        if !is_peer || self.address == other.address && self.primary == other.primary {
+        if !is_peer {
             return None;
         }
         let is_first = (self.primary, &self.address) > (other.primary, &other.address);
-        let address = &other.address;
         let node = self.claim.node.or(other.claim.node).unwrap_or(NodeId::NONE);
         Some(match self.claim.is_later_than(&other.claim, is_first) {
             Ok(true) => Ok(Decision::Import(format!(
@@ -135,9 +145,11 @@ impl Member {
                  started empty, stop it and move its data away. {CHOOSE}"
             ))),
             _ if !is_named || !is_blank => return None,
-            _ if self.claim.has_lock && self.claim.activity.last >= self.claim.moved_away => Ok(
-                Decision::Import(format!("The peer {address} has no data to import.")),
-            ),
+            _ if self.claim.node.is_some() && self.claim.activity.last >= self.claim.moved_away => {
+                Ok(Decision::Import(format!(
+                    "The peer {address} has no data to import."
+                )))
+            }
             _ => Err(io::Error::other(format!(
                 "the peer {address} has no data, and Artemis's data here is that of a replica, which may be incomplete. {CHOOSE}"
             ))),

@@ -14,6 +14,7 @@ use hind_ha::identity::{BrokerId, NodeId, NodeState};
 use tokio::runtime;
 use tokio_util::sync::CancellationToken;
 
+use super::claim::Claim;
 use super::output::{self, Output};
 use super::plan::Pending;
 use super::space::{Sizes, Space};
@@ -44,7 +45,7 @@ pub fn before_start(
     mut host: Host<'_>,
 ) -> io::Result<bool> {
     let directories = &options.directories;
-    if Pending::find(settings, directories)?.is_none() {
+    if Pending::find(settings, directories, choices.importer)?.is_none() {
         return Ok(true);
     }
     // Signals are received on the runtime's thread while this one imports.
@@ -68,12 +69,10 @@ pub fn before_start(
     };
     let outcome = match prepared? {
         None => Ok(()),
-        Some((_locks, pending, Decision::Import(reason))) => {
-            import(&pass, pending, &reason, &mut host)
-        }
-        Some((_locks, pending, Decision::Replicate(node, reason))) => {
-            leave_aside(&pass, pending, node, &reason)
-        }
+        Some(data) => match &data.decision {
+            Decision::Import(reason) => import(&pass, &data, reason, &mut host),
+            Decision::Replicate(node, reason) => leave_aside(&pass, &data, *node, reason),
+        },
     };
     (host.bar)(None);
     if !stopping.load(Ordering::Relaxed) {
@@ -108,18 +107,26 @@ fn watch_for_stop(
     Ok(())
 }
 
+/// Artemis's data, locked and with a decision.
+struct Prepared {
+    _locks: Vec<LockFile>,
+    files: Fingerprint,
+    node: Option<NodeId>,
+    decision: Decision,
+}
+
 /// Locks the data, and decides what to do with it. `None` if another process has imported it meanwhile.
 async fn prepare(
     settings: &Settings,
     options: &BrokerOptions,
     choices: ImportOptions,
     instance: &Path,
-) -> io::Result<Option<(Vec<LockFile>, Pending, Decision)>> {
+) -> io::Result<Option<Prepared>> {
     const PAUSE: Duration = Duration::from_millis(100);
     let directories = &options.directories;
     let began = Instant::now();
     let mut is_logged = false;
-    let locks = loop {
+    let (claim, locks) = loop {
         // The kernel takes a moment to end a large process that was killed.
         let is_patient = began.elapsed() < options.lock_patience;
         let obstacle = match running::artemis(instance, directories) {
@@ -129,14 +136,21 @@ async fn prepare(
                     "Artemis is running: {sign}. Stop it first"
                 )));
             }
-            None => match lock(directories) {
-                Ok(locks) => break locks,
+            // In this order, because SMB does not let a locked `server.lock` be read.
+            None => match Claim::read(directories).and_then(|it| Ok((it, lock(directories)?))) {
+                Ok(locked) => break locked,
+                Err(error)
+                    if error.kind() == io::ErrorKind::PermissionDenied
+                        && options.store.is_some() =>
+                {
+                    error.to_string()
+                }
                 Err(error) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
                 Err(error) if is_patient || options.store.is_some() => error.to_string(),
                 Err(error) => return Err(error),
             },
         };
-        if Pending::find(settings, directories)?.is_none() {
+        if Pending::find(settings, directories, choices.importer)?.is_none() {
             return Ok(None);
         }
         if !std::mem::replace(&mut is_logged, true) {
@@ -144,17 +158,23 @@ async fn prepare(
         }
         tokio::time::sleep(PAUSE).await;
     };
-    let Some(pending) = Pending::find(settings, directories)? else {
+    let Some(pending) = Pending::find(settings, directories, choices.importer)? else {
         return Ok(None);
     };
-    let decision = match pending.decide(settings, choices.importer)? {
+    let node = claim.node;
+    let decision = match pending.decide(settings, choices.importer, node)? {
         Some(decision) => decision,
         None => {
             let pair = pairing::pair_settings(settings).expect("only a pair has a peer to ask");
-            rendezvous::ask_peer(options, &pair, pending.claim.clone()).await?
+            rendezvous::ask_peer(options, &pair, claim).await?
         }
     };
-    Ok(Some((locks, pending, decision)))
+    Ok(Some(Prepared {
+        _locks: locks,
+        files: pending.files,
+        node,
+        decision,
+    }))
 }
 
 /// Keeps Artemis and other brokers of Hind out, as a running broker does.
@@ -171,24 +191,21 @@ fn lock(directories: &Directories) -> io::Result<Vec<LockFile>> {
     Ok(locks)
 }
 
-fn import(pass: &Pass<'_>, pending: Pending, reason: &str, host: &mut Host<'_>) -> io::Result<()> {
+fn import(pass: &Pass<'_>, data: &Prepared, reason: &str, host: &mut Host<'_>) -> io::Result<()> {
     let (bar, store_users) = (&mut *host.bar, host.store_users);
     let began = Instant::now();
     let directories = pass.directories;
-    let node = pending
-        .claim
-        .node
-        .map_or_else(|| entropy::bytes().map(NodeId), Ok)?;
+    let node = data.node.map_or_else(|| entropy::bytes().map(NodeId), Ok)?;
     import::STARTING.log(format!(
         "Importing the data of Apache ActiveMQ Artemis, node {node}, from {}. {reason}",
         directories.journal.display()
     ));
-    if pending.claim.node.is_none() {
+    if data.node.is_none() {
         import::NOT_IMPORTED.log(
             "Artemis's server.lock is missing or has no node id, so this broker has a new one.",
         );
     }
-    let marker = begin(directories, pending.files)?;
+    let marker = begin(directories, data.files.clone())?;
     if pairing::store(pass.settings).is_some() {
         let locks = directories.lock.as_ref().unwrap_or(&directories.journal);
         let path = locks.join(IMPORTED_STORE);
@@ -266,7 +283,7 @@ fn check_space(pass: &Pass<'_>, bar: &mut ProgressBar<'_>) -> io::Result<()> {
 }
 
 /// Makes this broker an empty member of the node, which waits for its peer and never serves by itself.
-fn leave_aside(pass: &Pass<'_>, pending: Pending, node: NodeId, reason: &str) -> io::Result<()> {
+fn leave_aside(pass: &Pass<'_>, data: &Prepared, node: NodeId, reason: &str) -> io::Result<()> {
     let directories = pass.directories;
     let state = NodeState {
         node_id: node,
@@ -274,7 +291,7 @@ fn leave_aside(pass: &Pass<'_>, pending: Pending, node: NodeId, reason: &str) ->
     };
     let marker = Marker {
         stage: Stage::LeftAside,
-        files: pending.files,
+        files: data.files.clone(),
     };
     // Without a fingerprint, the next start after a crash does not take this for the choice to import.
     begin(directories, Fingerprint::default())?;

@@ -63,17 +63,18 @@ pub fn survey(
     progress: &mut dyn FnMut(Progress),
 ) -> io::Result<Survey> {
     let directories = &assembly::directories(settings, instance);
+    let node = Claim::read(directories)?.node;
     let mut survey = Survey {
         running: running::any_broker(instance, directories),
-        node_id: Claim::read(directories)?.node.map(|it| it.to_string()),
+        node_id: node.map(|it| it.to_string()),
         plan: Plan::Nothing,
         reason: String::new(),
         space: Vec::new(),
         summary: None,
     };
-    let decided = Pending::find(settings, directories).and_then(|pending| {
+    let decided = Pending::find(settings, directories, choices.importer).and_then(|pending| {
         pending
-            .map(|it| it.decide(settings, choices.importer))
+            .map(|it| it.decide(settings, choices.importer, node))
             .transpose()
     });
     (survey.plan, survey.reason) = match decided {
