@@ -49,8 +49,9 @@ pub(crate) fn store(
             && number.len() == 8
         {
             // The record does not tell a cluster connection, which has one cache for all addresses, from a Core bridge.
-            store_id(cx, bridge_cache(node, ""), number)?;
-            store_id(cx, bridge_cache(node, address), number)?;
+            let sender = bridge_user(cx);
+            store_id(cx, bridge_cache(&sender, node, ""), number)?;
+            store_id(cx, bridge_cache(&sender, node, address), number)?;
             cx.count("duplicate ids of bridges", 1);
         } else {
             orphans += 1;
@@ -106,8 +107,20 @@ fn store_id(cx: &mut Context<'_>, address: Arc<str>, id: &[u8]) -> Result<(), Er
     Ok(cx.sink.record(Record::DuplicateId(record))?)
 }
 
-/// The name of the engine's cache for an Artemis node that connects as the cluster user.
-fn bridge_cache(node: &[u8; 16], address: &str) -> Arc<str> {
+/// The cluster user as the engine's caches name it. Without security it is a user like any other.
+fn bridge_user(cx: &Context<'_>) -> String {
+    let settings = &cx.options.settings;
+    match &settings.cluster.user {
+        Some(user) if !settings.security_enabled => {
+            let digits: Vec<_> = user.name.bytes().map(|it| format!("{it:02x}")).collect();
+            digits.concat()
+        }
+        _ => "*".into(),
+    }
+}
+
+/// The name of the engine's cache for an Artemis node that connects as `user`.
+fn bridge_cache(user: &str, node: &[u8; 16], address: &str) -> Arc<str> {
     let node = u128::from_be_bytes(*node);
-    format!("{QUALIFIER}*/{node:032x}/{address}").into()
+    format!("{QUALIFIER}{user}/{node:032x}/{address}").into()
 }
