@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::DeletionPolicy;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId};
@@ -20,8 +19,7 @@ use crate::address::divert::{Divert, DivertRouting, Diverts};
 use crate::flow_control::address_full::{drops, note_dropped};
 use crate::notice::Notice;
 use crate::settings::divert_json;
-use crate::state::State;
-use crate::storage::record::{Record, SettingKind, SettingRecord};
+use crate::storage::record::{SettingKind, SettingRecord};
 use crate::turn::Turn;
 
 /// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
@@ -48,35 +46,20 @@ struct Original<'a> {
 }
 
 impl Router {
-    /// Restores the stored diverts. As in Artemis, a configured divert replaces the stored one of its name, and
-    /// `config-delete-diverts` can remove one that is not configured.
+    /// Restores the diverts that operators created at run time, unless a configured divert has taken the name.
     pub(super) fn restore_diverts(&mut self, turn: &mut Turn<'_>) {
-        let stored = Vec::from_iter(self.cx.state.made.of(SettingKind::Divert).cloned());
-        for record in stored {
-            let name = record.name.clone();
-            if let Err(why) = self.restore_divert(record, turn) {
-                turn.notices.push(Notice::BadFilter { queue: name, why });
+        let made = self.cx.state.made.of(SettingKind::Divert);
+        let made = made.filter(|record| self.diverts.named(&record.name).is_none());
+        let made: Vec<SettingRecord> = made.cloned().collect();
+        for record in made {
+            let made = divert_json::parse(&record.text);
+            let made = made.map_err(|failure| failure.0.unwrap_or_default());
+            let result = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
+            if let Err(why) = result {
+                let queue = record.name;
+                turn.notices.push(Notice::BadFilter { queue, why });
             }
         }
-    }
-
-    fn restore_divert(&mut self, record: SettingRecord, turn: &mut Turn<'_>) -> Result<(), String> {
-        if let Some(configured) = self.diverts.named(&record.name) {
-            let text = Arc::from(divert_json::to_json(&configured.deployment).to_string());
-            if text != record.text {
-                let replaced = Record::Setting(SettingRecord { text, ..record });
-                self.cx.commit(None, &[replaced], false, turn);
-            }
-            return Ok(());
-        }
-        let divert = divert_json::parse(&record.text).map_err(|it| it.0.unwrap_or_default())?;
-        let settings = State::merged_settings_of(&self.cx.settings, &divert.address);
-        if settings.config_delete_diverts == DeletionPolicy::Force {
-            let removed = Record::SettingRemoved(record.id);
-            self.cx.commit(None, &[removed], false, turn);
-            return Ok(());
-        }
-        self.create_divert(divert).map_err(|it| it.to_string())
     }
 
     /// Creates a divert, replacing any of the same name. It is not journalled: the caller must create it again after a

@@ -94,26 +94,24 @@ impl<'a> Conversion<'a> {
         Ok(())
     }
 
-    /// Artemis also stores the diverts of broker.xml. Their records are imported, because such a divert outlives its removal
-    /// from the file unless `config-delete-diverts` is `FORCE`. While it is in the file, the file wins.
+    /// Artemis also stores the diverts of broker.xml. Those that are still in the file are left to it.
     pub fn diverts(&mut self, all: &BTreeMap<String, Json>) -> io::Result<()> {
         for (name, json) in all {
-            let is_configured = self.settings.diverts.iter().any(|it| *it.name == **name);
+            if self.settings.diverts.iter().any(|it| *it.name == **name) {
+                continue;
+            }
             let address = self.settings.lookup_name(text(json, "address"));
             let of_address =
                 settings::AddressSettings::merged(self.settings.address_settings.all(&address));
             if of_address.config_delete_diverts == DeletionPolicy::Force {
-                if !is_configured {
-                    self.warn(format!(
-                        "The divert {name:?} is not imported: it is not in broker.xml, and config-delete-diverts is FORCE."
-                    ));
-                }
+                self.warn(format!(
+                    "The divert {name:?} is not imported: it is not in broker.xml, and config-delete-diverts is FORCE."
+                ));
                 continue;
             }
             let id = self.new_id();
             match check_transformer(json).and_then(|()| stored::divert(id, json)) {
                 Ok(record) => self.store("diverts", record)?,
-                Err(_) if is_configured => {}
                 Err(why) => self.warn(format!(
                     "The divert {name:?} is not imported, so its messages stay on their address: {why:?}."
                 )),

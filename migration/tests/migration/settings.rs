@@ -6,6 +6,7 @@ use hind_engine::storage::record::{Record, SettingKind};
 use hind_migration::Options;
 use hind_migration::settings::Settings;
 use hind_model::address::settings::{AddressSettingsOverrides, DeletionPolicy};
+use hind_model::settings::{DivertDeployment, DivertRouting};
 use hind_model::value::core::{put_java, put_simple};
 
 use crate::recorded_state::{Imported, Recording, VERSIONS};
@@ -117,6 +118,25 @@ fn what_hind_cannot_deploy_is_left_out_and_named() {
         assert_eq!(imported.warnings(name).len(), 1, "{name}");
     }
     assert_eq!(imported.setting(SettingKind::Divert, "made"), None);
+}
+
+#[test]
+fn a_divert_that_is_still_in_broker_xml_is_left_to_the_file() {
+    let mut options = Options::default();
+    options.settings.base.diverts = vec![DivertDeployment {
+        name: "file".into(),
+        address: "f.in".into(),
+        forwarding: vec!["elsewhere".into()],
+        filter: String::new(),
+        exclusive: false,
+        routing: DivertRouting::Strip,
+        headers: Vec::new(),
+        routing_name: None,
+    }];
+    let imported = Recording::of("2.44.0").import_with(&options);
+    assert_eq!(imported.setting(SettingKind::Divert, "file"), None);
+    assert!(imported.warnings(r#"divert "file""#).is_empty());
+    assert!(imported.setting(SettingKind::Divert, "made").is_some());
 }
 
 #[test]
