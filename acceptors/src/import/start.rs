@@ -273,7 +273,8 @@ fn check_space(pass: &Pass<'_>, bar: &mut ProgressBar<'_>) -> io::Result<()> {
         }
         if space.blocks_producers {
             import::DISK_FULL_AFTERWARDS.log(format!(
-                "After the import only {} MiB are free on the file system of {}, so max-disk-usage or min-disk-free blocks                  producers. Add space, or remove Artemis's files once you no longer need them.",
+                "After the import only {} MiB are free on the file system of {}, so max-disk-usage or min-disk-free blocks \
+                 producers. Add space, or remove Artemis's files once you no longer need them.",
                 (space.free - space.needed) >> 20,
                 space.directory.display()
             ));
