@@ -125,8 +125,10 @@ impl Router {
         let remote =
             remote_temporary(&self.cluster, asked).filter(|it| self.cluster.is_reachable(it));
         let remote = remote.and_then(|it| it.announced.routing);
+        // A JMS producer of management requests would otherwise create a queue, for which it may lack the permission.
+        let is_management = *asked == self.cx.settings.management.address;
         QueueFacts {
-            exists: remote.is_some(),
+            exists: remote.is_some() || is_management,
             name: name.map_or_else(|| asked.clone(), Into::into),
             address: address.into(),
             routing: remote.unwrap_or(settings.default_queue_routing_type),

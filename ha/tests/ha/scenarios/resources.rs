@@ -277,6 +277,13 @@ fn a_queue_that_does_not_exist_is_described_as_its_use_would_make_it() {
 }
 
 #[test]
+fn the_management_address_is_described_as_an_existing_queue() {
+    let mut broker = Broker::with(&[]);
+    broker.connect(1, "a");
+    assert!(broker.queue_facts("activemq.management").exists);
+}
+
+#[test]
 fn an_address_lists_its_queues_and_with_wildcards_those_of_all_that_match() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
