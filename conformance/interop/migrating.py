@@ -32,7 +32,7 @@ SHOWN = 40
 def parse() -> argparse.Namespace:
     parser: argparse.ArgumentParser = arguments(__doc__)
     parser.add_argument("--artemis", required=True, type=Path, help="bin/artemis of the distribution that writes the data")
-    parser.add_argument("--clients", type=Path, help="bin/artemis of the distribution, 2.44 or later, with the clients (default: --artemis)")
+    parser.add_argument("--clients", type=Path, help="bin/artemis of 2.44, for the jars of its clients (default: --artemis)")
     parser.add_argument("--seeds", default="1..3", help="FIRST..END, without END (default: %(default)s)")
     parser.add_argument("--together", type=int, default=1, metavar="N", help="run N seeds in one broker, with one kill")
     parser.add_argument("--rounds", type=int, default=2, help="how often a seed takes each of its steps (default: %(default)s)")

@@ -33,7 +33,6 @@ TM_SCAN = 0x01800000
 class Drain:
     def __init__(self, clients: Clients, seed: int) -> None:
         self.clients, self.prefix = clients, f"s{seed}"
-        # Outside a transaction, Artemis 2.19 now and then never confirms an acknowledgement.
         self.sessions = {protocol: clients.session(protocol, TRANSACTED) for protocol in JMS_PROTOCOLS}
         self.state: State = {}
 

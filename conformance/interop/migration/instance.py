@@ -13,6 +13,7 @@ from broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting,
 Program = Literal["artemis", "hind"]
 
 LARGE_BYTES = 4096
+COMPACT_MIN_FILES = 4
 JVM_FLAGS = ["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xshare:auto", "-Xlog:disable"]
 # Unlike JAAS, this one stores in the bindings journal the users that management adds.
 SECURITY = f"""<security-manager class-name="org.apache.activemq.artemis.spi.core.security.ActiveMQBasicSecurityManager">
@@ -23,7 +24,7 @@ SECURITY = f"""<security-manager class-name="org.apache.activemq.artemis.spi.cor
 
 configure = changes(
     core_settings(journal_file_size=65536, journal_buffer_size=32768, journal_buffer_timeout=100_000, journal_min_files=2,
-                  journal_pool_files=4, journal_compact_min_files=4, journal_compact_percentage=60, max_disk_usage=100,
+                  journal_pool_files=4, journal_compact_percentage=60, max_disk_usage=100,
                   journal_type="NIO", journal_datasync="false", jmx_management_enabled="false"),
     acceptor_parameters("artemis", amqpMinLargeMessageSize=LARGE_BYTES),
     acceptor_parameters("stomp", stompMinLargeMessageSize=LARGE_BYTES),
@@ -72,6 +73,10 @@ class Instance(Broker):
             # Hind writes users into files there.
             shutil.rmtree(self.instance / "etc")
             shutil.copytree(self.home / "etc", self.instance / "etc")
+        # After a kill, the compactor of Artemis 2.19 can fail on an update record with a negative id, and the broker then hangs.
+        compacts = program == "hind" or data is None
+        xml = self.instance / "etc" / "broker.xml"
+        xml.write_text(core_settings(journal_compact_min_files=COMPACT_MIN_FILES if compacts else 0)(xml.read_text()))
         self.running = program
         self.start()
 

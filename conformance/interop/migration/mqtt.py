@@ -22,7 +22,8 @@ SESSIONS = {"old": (4, {"mqtt/+/a": 1, "mqtt/b/#": 2}), "new": (5, {"mqtt/#": 2}
 TOPICS = ("mqtt.x.a", "mqtt.b", "mqtt.b.c", "mqtt.other")
 UNRELEASED_ID = 77
 # For each filter, the topic of the message that ends its drain.
-LAST_TOPICS = {"mqtt/+/a": "mqtt/x/a", "mqtt/b/#": "mqtt/b/c", "mqtt/#": "mqtt/last", "flight/one": "flight/one", "flight/two": "flight/two"}
+LAST_TOPICS = {"mqtt/+/a": "mqtt/x/a", "mqtt/b/#": "mqtt/b/c", "mqtt/#": "mqtt/last",
+               "flight/one": "flight/one", "flight/two": "flight/two"}
 LAST = b"last"
 
 

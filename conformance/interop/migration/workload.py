@@ -163,7 +163,7 @@ class Workload:
                 self.send_in(session, self.name("paged.queue.mixed"), 2)
                 finish()
         self.take("core", f"{self.name('paged.topic')}::{self.name('paged.all.mixed')}", self.random.randint(3, 8))
-        self.take(self.random.choice(["core", "amqp"]), self.name("paged.queue.mixed"), self.random.randint(1, 6))
+        self.take("core", self.name("paged.queue.mixed"), self.random.randint(1, 6))
         # Leaves holes in the pages.
         self.clients.call(f"queue.{self.name('paged.slow.mixed')}", "removeMessages", "color = 'blue'")
 

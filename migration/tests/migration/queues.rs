@@ -109,6 +109,21 @@ fn a_malformed_message_is_named() {
 }
 
 #[test]
+fn a_text_duplicate_id_becomes_utf_8_and_a_doubtful_one_is_kept_in_both_forms() {
+    let utf_16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let journal = file()
+        .insert(11, duplicate_id("a", &utf_16("grün-1")))
+        .insert(12, duplicate_id("a", &long(5)))
+        .insert(13, duplicate_id("a", &utf_16("価格")));
+    let imported = broker([journal]).import();
+    let of_address = imported.state.duplicates.iter().filter(|it| &**it.0 == "a");
+    assert_eq!(
+        Vec::from_iter(of_address.map(|it| it.2.to_vec())),
+        ["価格".into(), "grün-1".into(), long(5), utf_16("価格")]
+    );
+}
+
+#[test]
 fn duplicate_ids_keep_their_age_and_those_of_bridges_their_node() {
     let of_bridge = [vec![0xab; 16], long(5)].concat();
     let journal = file()
