@@ -441,7 +441,9 @@ impl Router {
         address.unrouted += 1;
         address.last_unrouted = Some((turn.now.wall, routing));
         let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
-        let is_expected = is_published || is_topic || address.record.temporary;
+        let is_notification =
+            address.record.name == self.cx.settings.management.notification_address;
+        let is_expected = is_published || is_topic || is_notification || address.record.temporary;
         if address.unrouted == 1 && !is_expected {
             turn.notices.push(Notice::Unrouted {
                 address: address.record.name.clone(),
