@@ -26,6 +26,7 @@ class Draft:
 
     key: str
     size: int
+    body: str | None = None
     priority: int = 4
     is_durable: bool = True
     is_scheduled: bool = False
@@ -54,7 +55,7 @@ def primitives(random: Random) -> dict[str, Any]:
 
 
 def jms_body(random: Random, session: Any, draft: Draft) -> Any:
-    kind = random.choice(BODIES if draft.size < LARGE_BYTES else BODIES[:-1])
+    kind = draft.body or random.choice(BODIES if draft.size < LARGE_BYTES else BODIES[:-1])
     if kind == "text":
         return session.createTextMessage(text(random, draft))
     if kind == "object":

@@ -104,12 +104,14 @@ def drain(clients: Clients, prefix: str) -> dict[str, Answer]:
         sender.expect(PUBACK)
 
     for name, (_, filters) in SESSIONS.items():
-        client, is_present = resume(clients, prefix, name)
         last = b"%s of %s" % (LAST, name.encode())
+        # Before the client connects: later, Artemis 2.56 can deliver these ahead of waiting messages.
+        for topic_filter in filters:
+            mark_end(LAST_TOPICS[topic_filter], last)
+        client, is_present = resume(clients, prefix, name)
         for topic_filter, qos in filters.items():
             if clients.is_oldest:
                 client.send(packet(SUBSCRIBE, b"\0\1" + text(f"{prefix}/{topic_filter}") + bytes([qos]), 2))
-            mark_end(LAST_TOPICS[topic_filter], last)
         publications, releases = read(client, last, len(filters))
         state[f"mqtt session {name}"] = {"present": is_present, "releases": releases}
         for topic_filter in filters:

@@ -51,6 +51,8 @@ class Workload:
         for _ in range(self.rounds):
             for step in self.random.sample(steps, len(steps)):
                 step()
+        # Every seed has an AMQP message that is large for Hind too, so that `--control` sees one.
+        self.send("amqp", self.name("plain.mixed"), self.draft(150_000, body="bytes"))
         self.pause()
         self.prepare_branches()
         self.leave_open()
