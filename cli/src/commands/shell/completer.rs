@@ -75,7 +75,7 @@ mod tests {
     #[test]
     fn commands_then_options_are_offered() {
         let completer = Completer::new(crate::arguments::definition());
-        assert_eq!(completer.candidates("pro"), ["producer"]);
+        assert_eq!(completer.candidates("pro"), ["producer", "properties"]);
         assert_eq!(completer.candidates("queue pu"), ["purge"]);
         assert_eq!(completer.candidates("queue stat --queueN"), ["--queueName"]);
     }
