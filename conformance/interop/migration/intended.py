@@ -46,6 +46,10 @@ def size_of_streamed(it: Observed) -> Any:
     return it.hind if it.artemis == ABSENT and "property NATIVE_MESSAGE_ID" in it.answer else None
 
 
+def first_of_large(it: Observed) -> Any:
+    return "boolean True" if it.artemis == ABSENT and "property _AMQ_LARGE_SIZE" in it.answer else None
+
+
 def expected_order(artemis: Mapping[str, Answer], place: str) -> list[str]:
     """Artemis's order. Where an old version has ignored priorities: by priority, then in the order of sending."""
     keys: list[str] = artemis[f"order {place}"]["keys"]
@@ -72,6 +76,7 @@ DIFFERENCES = [
     Difference("A Core consumer finds an OpenWire id in `__HDR_MESSAGE_ID`", "message *",
                "property __HDR_MESSAGE_ID|property __HDR_PRODUCER_ID", id_as_text),
     Difference("`_AMQ_LARGE_SIZE` is added only for a Core consumer", "message *", "property _AMQ_LARGE_SIZE", size_of_streamed),
+    Difference("`group-first-key` is set on a large message too", "message *.grouped.*", "property first", first_of_large),
     # No row, because 2.44 agrees with Hind.
     Difference("Old versions of Artemis ignore the priority of an AMQP message after a restart", "order first *.plain.*", "keys",
                lambda it: expected_order(it.recorded, it.cell.removeprefix("order "))),
