@@ -58,6 +58,18 @@ def expected_order(artemis: Mapping[str, Answer], place: str) -> list[str]:
     return sorted(keys, key=lambda key: (-int(artemis[f"message {place} {key}"]["JMSPriority"]), int(key.partition("-")[2])))
 
 
+def order_of_publication(it: Observed) -> Any:
+    """Hind's order, if it is that of publication and Artemis's has the same sequence for each QoS."""
+    place = it.cell.removeprefix("order ")
+
+    def qos(key: str) -> int:
+        return int(it.recorded.get(f"message {place} {key}", {}).get("qos", 0))
+
+    numbers = [int(found[1]) for key in it.hind if (found := re.fullmatch(r"s\d+-(\d+)", key))]
+    is_same = sorted(it.artemis, key=qos) == sorted(it.hind, key=qos) and numbers == sorted(numbers)
+    return it.hind if is_same and it.recorded["broker"]["written by"].startswith("2.56.") else None
+
+
 def one_more_delivery(it: Observed) -> Any:
     """Only the message that the rolled-back branch had received was delivered before."""
     return {"False": "True", "integer 1": "integer 2"}.get(it.artemis) if it.cell == first_of_its_queue(it) else None
@@ -80,6 +92,8 @@ DIFFERENCES = [
     # No row, because 2.44 agrees with Hind.
     Difference("Old versions of Artemis ignore the priority of an AMQP message after a restart", "order first *.plain.*", "keys",
                lambda it: expected_order(it.recorded, it.cell.removeprefix("order "))),
+    # No row, because 2.44 agrees with Hind. MQTT orders only the messages of one QoS.
+    Difference("Artemis 2.56 lets an MQTT message overtake one of another QoS", "order mqtt *", "keys", order_of_publication),
     # No row. Artemis's filter only excludes the management and notification addresses, which these filters cannot match.
     Difference("The queue of an MQTT subscription has no filter", "queue s*-old.*|queue s*-new.*|queue s*-busy.*", "filter", ""),
     Difference("The rollback of a prepared XA branch counts as a delivery attempt", "message second *.xa.mixed *",
