@@ -12,13 +12,11 @@ import os
 import re
 import subprocess
 from collections.abc import Callable
-from itertools import repeat
 from pathlib import Path
 
 from measure.report import header, row
-from measure.wire import Stomp, message
 
-from broker import Broker, address_setting, changes, core_settings
+from broker import PASSWORD, USER, Broker, address_setting, changes, core_settings
 
 QUEUE = "imported"
 KIB, MIB = 1 << 10, 1 << 20
@@ -31,7 +29,9 @@ def measure(options: argparse.Namespace, name: str, count: int, size: int, confi
     with Broker(options.artemis, flags, SECONDS, configure=changes(unsynced, configure)) as broker:
         broker.kill9()
         empty = broker.start()
-        Stomp(broker.port("stomp")).confirm(repeat(message(QUEUE, size=size), count))
+        login = ["--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", USER, "--password", PASSWORD]
+        load = ["--destination", f"queue://{QUEUE}", "--message-count", str(count), "--message-size", str(size), "--txt-size", "1000"]
+        subprocess.run([options.hind, "producer", *login, *load], check=True, capture_output=True)
         broker.kill9()
         os.sync()
         artemis, artemis_memory = broker.start(), broker.memory_kib("VmHWM")

@@ -47,7 +47,9 @@ def size_of_streamed(it: Observed) -> Any:
 
 
 def first_of_large(it: Observed) -> Any:
-    return "boolean True" if it.artemis == ABSENT and "property _AMQ_LARGE_SIZE" in it.answer else None
+    """Hind holds a large AMQP list or map in memory, so only the size of its content shows that it was large."""
+    is_large = "property _AMQ_LARGE_SIZE" in it.answer or re.search(r"\d{5} bytes", str(it.answer["body"]))
+    return "boolean True" if it.artemis == ABSENT and is_large else None
 
 
 def expected_order(artemis: Mapping[str, Answer], place: str) -> list[str]:
