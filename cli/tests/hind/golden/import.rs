@@ -139,6 +139,8 @@ fn a_kill_at_any_point_of_the_import_is_followed_by_a_clean_attempt() {
     let broker = Running::start(&place, &[]);
     assert_serves_everything(broker.port);
     assert!(of_artemis(&place) == before);
+    let marker = read(&golden().join("level-2/hind-import.state"));
+    assert_eq!(place.read(MARKER), marker);
     let undisturbed = single();
     let _other = Running::start(&undisturbed, &[]);
     let expected = pages_and_bodies(&undisturbed);
