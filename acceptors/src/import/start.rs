@@ -45,8 +45,11 @@ pub fn before_start(
     mut host: Host<'_>,
 ) -> io::Result<bool> {
     let directories = &options.directories;
-    if Pending::find(settings, directories, choices.importer)?.is_none() {
-        return Ok(true);
+    match Pending::find(settings, directories, choices.importer) {
+        Ok(Some(_)) => {}
+        // The start then names Artemis's lock, and refuses its files once that is free.
+        Err(_) if running::artemis(host.instance, directories).is_some() => return Ok(true),
+        outcome => return outcome.map(|_| true),
     }
     // Signals are received on the runtime's thread while this one imports.
     let runtime = runtime::Builder::new_multi_thread()
