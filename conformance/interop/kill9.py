@@ -78,7 +78,8 @@ class Link(stomp.ConnectionListener):
     def command(self, name, headers, body=""):
         try:
             self.connection.send_frame(name, headers, body)
-        except (stomp.exception.StompException, OSError) as failure:
+        # stomp.py's receiver thread sets the socket to None when the broker dies, also in the middle of a send.
+        except (stomp.exception.StompException, OSError, AttributeError) as failure:
             raise Broken(str(failure)) from failure
 
     def wait(self, condition, what):
