@@ -34,7 +34,7 @@ class StompLink(Link):
         receipt = str(self.numbers)
         try:
             self.connection.send_frame(name, {"destination": stream, "receipt": receipt, **headers}, body)
-        except (stomp.exception.StompException, OSError) as failure:
+        except (stomp.exception.StompException, OSError, AttributeError) as failure:
             raise Broken(str(failure)) from failure
         return receipt
 
