@@ -24,12 +24,15 @@ pub mod pace;
 pub mod parking;
 mod pending_deletion;
 pub mod read_ahead;
+mod read_at;
 mod shared;
 pub(crate) mod space;
 pub mod store_lock;
 mod tail;
 pub mod usage;
 pub mod volatile;
+
+pub(crate) use read_at::read_at;
 
 use std::collections::BTreeMap;
 use std::fmt;

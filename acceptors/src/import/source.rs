@@ -2,7 +2,7 @@
 //! Reads Artemis's files for the importer.
 
 use std::fs::{self, File};
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,6 +10,7 @@ use bytes::Bytes;
 use hind_migration::{Directory, Entry, FileName, Source};
 
 use crate::disk::foreign::{self, named};
+use crate::disk::read_at;
 use crate::options::Directories;
 
 /// The data directories, opened only for reading. Every read fails once `stopping` is set.
@@ -50,15 +51,7 @@ impl Source for Files<'_> {
             return Err(io::Error::other("the broker is stopping"));
         }
         let path = self.path(file.directory).join(&file.path);
-        let read = || {
-            let mut file = File::open(&path)?;
-            let left = file.metadata()?.len().saturating_sub(offset);
-            let length = left.min(length as u64);
-            let mut bytes = Vec::with_capacity(length as usize);
-            file.seek(SeekFrom::Start(offset))?;
-            file.take(length).read_to_end(&mut bytes)?;
-            Ok(Bytes::from(bytes))
-        };
-        read().map_err(named("read", &path))
+        let read = File::open(&path).and_then(|file| read_at(&file, offset, length));
+        read.map_err(named("read", &path))
     }
 }

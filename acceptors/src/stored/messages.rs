@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
 use hind_engine::address::page::{Page, Stage};
@@ -16,6 +15,7 @@ use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 use hind_model::message::LargeBody;
 
 use super::{MessageRecord, PagePlace, Route, StoredData};
+use crate::disk::read_at;
 use crate::recovery::files;
 
 /// How much of a page is read at once, unless one entry is larger.
@@ -220,12 +220,4 @@ pub(super) fn pending(page: &Page, index: u32, record: &MessageRecord) -> Option
         routes: routes.collect(),
     };
     (!record.routes.is_empty()).then_some(record)
-}
-
-/// At most `length` bytes; fewer at the end of the file.
-fn read_at(file: &fs::File, offset: u64, length: usize) -> io::Result<Bytes> {
-    let rest = file.metadata()?.len().saturating_sub(offset);
-    let mut bytes = vec![0; rest.min(length as u64) as usize];
-    file.read_exact_at(&mut bytes, offset)?;
-    Ok(bytes.into())
 }

@@ -18,7 +18,7 @@ use hind_model::id::QueueId;
 use hind_model::message::Message;
 
 use crate::disk::lock_file::LockFile;
-use crate::disk::{read_ahead, segment_number};
+use crate::disk::{foreign, read_ahead, segment_number};
 use crate::options::Directories;
 use crate::recovery::journal;
 use crate::startup::assembly;
@@ -224,9 +224,8 @@ fn require_data(journal: &Path) -> io::Result<()> {
     if names.iter().any(|name| segment_number(name).is_some()) {
         return Ok(());
     }
-    let is_artemis = |name: &String| name.starts_with("activemq-data-") && name.ends_with(".amq");
     let directory = journal.display();
-    let text = if names.iter().any(is_artemis) {
+    let text = if !foreign::journal(journal)?.is_empty() {
         format!(
             "{directory} holds only the data of Apache ActiveMQ Artemis. Start the broker once to import it, or use the \
              `artemis data` commands of an Artemis distribution"
