@@ -157,21 +157,26 @@ fn the_decisions_survive_a_restart_of_every_node() {
     assert!(groups.iter().all(|group| is_together(&nodes, group, 2)));
 }
 
+/// The group `a` is on a non-durable queue of node 2, which the other nodes forget when they restart.
+fn with_group_on_node_2() -> Nodes {
+    let mut nodes = Nodes::with(3, |node, settings| add_handler(settings, node == 0, None));
+    let queue = CreateQueue {
+        durable: false,
+        ..durable_queue("q", "q", Anycast)
+    };
+    nodes[2].add_queue(CLIENT, queue);
+    nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
+    nodes[0].connect(2, "a");
+    nodes.exchange();
+    send(&mut nodes, 0, "a");
+    nodes.exchange();
+    nodes
+}
+
 #[test]
 fn after_a_start_the_local_handler_waits_for_the_queue_of_a_group_until_its_timeout() {
     for (returns, expected) in [(true, [0, 0, 2]), (false, [1, 0, 1])] {
-        let mut nodes = Nodes::with(3, |node, settings| add_handler(settings, node == 0, None));
-        // Only durable queues of other nodes are stored.
-        let queue = CreateQueue {
-            durable: false,
-            ..durable_queue("q", "q", Anycast)
-        };
-        nodes[2].add_queue(CLIENT, queue);
-        nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
-        nodes[0].connect(2, "a");
-        nodes.exchange();
-        send(&mut nodes, 0, "a");
-        nodes.exchange();
+        let mut nodes = with_group_on_node_2();
         nodes.restart(0);
         nodes[0].connect(2, "a");
         send(&mut nodes, 0, "a");
@@ -190,18 +195,7 @@ fn after_a_start_the_local_handler_waits_for_the_queue_of_a_group_until_its_time
 fn a_group_on_a_node_that_the_sender_does_not_know_moves_only_if_the_local_handler_does_not_either()
 {
     for (is_known_to_local, answer, count) in [(true, REFUSED, 0), (false, "done", 1)] {
-        let mut nodes = Nodes::with(3, |node, settings| add_handler(settings, node == 0, None));
-        // A restarted node has forgotten the other nodes' non-durable queues.
-        let queue = CreateQueue {
-            durable: false,
-            ..durable_queue("q", "q", Anycast)
-        };
-        nodes[2].add_queue(CLIENT, queue);
-        nodes[2].consume(CLIENT, 1, "q", Some(Anycast));
-        nodes[0].connect(2, "a");
-        nodes.exchange();
-        send(&mut nodes, 0, "a");
-        nodes.exchange();
+        let mut nodes = with_group_on_node_2();
         nodes.isolate(2);
         for node in usize::from(is_known_to_local)..2 {
             nodes.restart(node);
