@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart against a real API server: what it installs, keeps, permits and refuses."""
+
+import base64
+import json
+import re
+import subprocess
+import tomllib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from api_server import PROGRAMS, ApiServer, KubectlFailure
+from conftest import REPOSITORY, needs
+from release import CHART, HelmFailure, Release
+
+EVERY_KNOB = {
+    "tls": {"secretName": "tls"},
+    "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}},
+    "antiAffinity": "required",
+    "ports": {"mqtt": None},
+    "persistence": {"storageClass": ""},
+    "service": {"annotations": {"note": 'a: "b" {{ c }}'}},
+    "podLabels": {"team": "1"},
+    "podAnnotations": {"note": "true"},
+    "imagePullSecrets": [{"name": "pull"}],
+    "nodeSelector": {"disk": "ssd"},
+    "tolerations": [{"key": "brokers", "operator": "Exists"}],
+    "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway"}],
+    "extraEnv": [{"name": "TZ", "value": "UTC"}],
+    "extraVolumes": [{"name": "more", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "more", "mountPath": "/more"}],
+}
+# The release's name, its values, and its number of pods.
+MODES: list[tuple[str, dict[str, Any], int]] = [
+    ("single", {}, 1),
+    ("pair", {"replicated": True}, 2),
+    ("1.cluster", {"nodes": 3}, 3),
+    ("x" * 53, {"nodes": 2, "replicated": True, **EVERY_KNOB}, 4),
+]
+
+
+def service_monitor_definition() -> dict[str, Any]:
+    """The fields of a ServiceMonitor that the chart uses."""
+
+    def record(**fields: object) -> dict[str, Any]:
+        return {"type": "object", "properties": fields}
+
+    text = {"type": "string"}
+    endpoints = {"type": "array", "items": record(port=text, path=text, interval=text)}
+    spec = record(selector=record(matchLabels={"type": "object", "additionalProperties": text}), jobLabel=text, endpoints=endpoints)
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": record(spec=spec)}}
+    names = {"kind": "ServiceMonitor", "plural": "servicemonitors"}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
+        "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced", "names": names, "versions": [version]},
+    }
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[ApiServer]:
+    needs(*PROGRAMS, "helm")
+    with ApiServer() as started:
+        started.apply(service_monitor_definition())
+        started.kubectl("wait", "--for=condition=Established", "--timeout=100s", "crd", "--all")
+        yield started
+
+
+@pytest.fixture
+def release(server: ApiServer, tmp_path: Path) -> Release:
+    return Release(server, re.sub("[^a-z0-9]", "-", tmp_path.name))
+
+
+def admit_pod(release: Release) -> None:
+    """Pod Security is enforced only on pods, so this submits the StatefulSet's template as one."""
+    template = release.get("statefulsets")["items"][0]["spec"]["template"]
+    template["spec"]["volumes"].append({"name": "data", "persistentVolumeClaim": {"claimName": "data"}})
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"] | {"name": "pod"}, "spec": template["spec"]}
+    release.server.kubectl("create", f"--namespace={release.namespace}", "--dry-run=server", "--filename=-", stdin=json.dumps(pod))
+
+
+def test_the_chart_has_the_programs_version() -> None:
+    needs("helm")
+    version = tomllib.loads((REPOSITORY / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    shown = subprocess.run(["helm", "--kubeconfig=/dev/null", "show", "chart", CHART], capture_output=True, text=True, check=True)
+    assert {f"version: {version}", f"appVersion: {version}"} <= set(shown.stdout.splitlines())
+
+
+@pytest.mark.parametrize(("name", "values", "pods"), MODES)
+def test_each_mode_passes_lint_strict_validation_and_pod_security(release: Release, name: str, values: dict[str, Any], pods: int) -> None:
+    release.name = name
+    release.helm("lint", "--strict", str(CHART), values=values)
+    rendered = release.helm("template", name, str(CHART), values=values)
+    release.server.kubectl("create", "--validate=strict", "--dry-run=server", "--filename=-", stdin=rendered)
+    assert "rollout status" in release.deploy(values)
+    admit_pod(release)
+    found = {it["kind"]: it for it in release.get("statefulsets,roles,poddisruptionbudgets,servicemonitors")["items"]}
+    assert found["StatefulSet"]["spec"]["replicas"] == pods
+    assert len(found["StatefulSet"]["metadata"]["name"]) <= 52
+    assert ("Role" in found) == ("replicated" in values)
+    assert ("PodDisruptionBudget" in found) == ("affinity" in found["StatefulSet"]["spec"]["template"]["spec"]) == (pods > 1)
+    assert ("ServiceMonitor" in found) == ("serviceMonitor" in values)
+
+
+def test_the_namespace_refuses_a_pod_that_may_gain_privileges(release: Release) -> None:
+    release.deploy({"securityContext": {"allowPrivilegeEscalation": True}})
+    with pytest.raises(KubectlFailure, match="violates PodSecurity"):
+        admit_pod(release)
+
+
+def test_generated_passwords_survive_an_upgrade_and_are_not_in_the_config_map(release: Release) -> None:
+    release.deploy({"nodes": 2})
+    before = release.get("secret", "hind")["data"]
+    release.deploy({"nodes": 3, "auth": {"users": {"shop": ["senders"]}}})
+    after = release.get("secret", "hind")["data"]
+    assert before.items() < after.items()
+    passwords = {base64.b64decode(value).decode() for value in after.values()}
+    configuration = json.dumps(release.get("configmap", "hind"))
+    assert len(passwords) == 3 and not any(password in configuration for password in passwords)
+
+
+def test_upgrades_that_would_strand_messages_are_refused(release: Release) -> None:
+    release.deploy({"nodes": 3})
+    with pytest.raises(HelmFailure, match="allowScaleDown"):
+        release.deploy({"nodes": 2})
+    with pytest.raises(HelmFailure, match="replicated cannot change"):
+        release.deploy({"nodes": 3, "replicated": True})
+    release.deploy({"nodes": 2, "allowScaleDown": True})
+    assert release.get("statefulset", "hind")["spec"]["replicas"] == 2
+
+
+@pytest.mark.parametrize(
+    ("values", "complaint"),
+    [
+        ({"replicas": 2}, "replicas"),
+        ({"nodes": 0}, "nodes"),
+        ({"ports": {"amqp": 8161}}, "ports.amqp: 8161 is already"),
+        ({"auth": {"users": {"admin": None}}}, "auth.users has no user"),
+        ({"auth": {"users": {"a,b": ["amq"]}}}, "a,b"),
+        ({"podLabels": {"hind/role": "active"}}, "hind/role is reserved"),
+    ],
+)
+def test_bad_values_are_refused_by_name(release: Release, values: dict[str, Any], complaint: str) -> None:
+    with pytest.raises(HelmFailure, match=complaint):
+        release.deploy(values)
+
+
+def test_the_role_permits_only_the_releases_own_leases_and_pods(release: Release) -> None:
+    release.deploy({"replicated": True})
+    server, namespace = release.server, f"--namespace={release.namespace}"
+    as_pod = [namespace, f"--token={server.token(release.namespace, 'hind')}"]
+
+    def write_lease(name: str, *verb: str) -> None:
+        lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name}}
+        server.kubectl(*as_pod, *verb, "--filename=-", stdin=json.dumps(lease))
+
+    leases = f"/apis/coordination.k8s.io/v1/namespaces/{release.namespace}/leases"
+    server.kubectl(namespace, "delete", "lease", "hind-node-0")
+    write_lease("hind-node-0", "replace", f"--raw={leases}/hind-node-0")
+    server.kubectl(*as_pod, "get", "lease", "hind-node-0")
+    assert server.kubectl(*as_pod, "auth", "can-i", "patch", "pods/hind-1").strip() == "yes"
+    for verb in [["replace", f"--raw={leases}/other"], ["create", f"--raw={leases}"]]:
+        with pytest.raises(KubectlFailure, match="Forbidden"):
+            write_lease("other", *verb)
+    for words in ["get leases", "get lease other", "delete lease hind-node-0", "get secret hind", "delete pod hind-0"]:
+        with pytest.raises(KubectlFailure, match="Forbidden"):
+            server.kubectl(*as_pod, *words.split())
+    with pytest.raises(KubectlFailure, match=r": no\n"):
+        server.kubectl(*as_pod, "auth", "can-i", "patch", "pods/other-0")

@@ -1,0 +1,141 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+
+{{/* broker.xml of one pod. Takes `root` and `ordinal`. The function `html` also escapes for XML. */}}
+{{- define "hind.brokerXml" -}}
+{{- $values := .root.Values -}}
+<?xml version="1.0" encoding="UTF-8"?>
+<configuration xmlns="urn:activemq" xmlns:xi="http://www.w3.org/2001/XInclude">
+  <core xmlns="urn:activemq:core">
+    <name>{{ include "hind.name" .root }}-{{ .ordinal }}</name>
+    <journal-directory>data/journal</journal-directory>
+    <bindings-directory>data/bindings</bindings-directory>
+    <paging-directory>data/paging</paging-directory>
+    <large-messages-directory>data/large-messages</large-messages-directory>
+    {{- include "hind.acceptors" $values | nindent 4 }}
+    {{- if include "hind.hasPeers" .root }}{{ include "hind.cluster" . | nindent 4 }}{{ end }}
+    {{- if $values.replicated }}{{ include "hind.haPolicy" . | nindent 4 }}{{ end }}
+    {{- include "hind.securitySettings" $values.broker | nindent 4 }}
+    {{- include "hind.addressSettings" $values.broker | nindent 4 }}
+    {{- include "hind.addresses" $values.broker | nindent 4 }}
+    {{- with $values.broker.xml }}{{ nindent 0 . }}{{ end }}
+  </core>
+</configuration>
+{{- end -}}
+
+{{- define "hind.acceptors" -}}
+{{- $tls := ternary ";sslEnabled=true;keyStoreType=PEMCFG;keyStorePath=tls.pemcfg;sslAutoReload=true" "" (not (empty .tls.secretName)) -}}
+<acceptors>
+  <acceptor name="artemis">tcp://0.0.0.0:{{ int .ports.core }}?supportAdvisory=false;suppressInternalManagementObjects=false{{ $tls }}</acceptor>
+  {{- range $name, $port := omit .ports "core" }}{{ if $port }}
+  <acceptor name="{{ $name }}">tcp://0.0.0.0:{{ int $port }}?protocols={{ upper $name }}{{ $tls }}</acceptor>
+  {{- end }}{{ end }}
+</acceptors>
+{{- end -}}
+
+{{/* Connectors name pods, not addresses, because a new pod has a new address. start.sh fills in the password. */}}
+{{- define "hind.cluster" -}}
+{{- $values := .root.Values -}}
+{{- $name := include "hind.name" .root -}}
+{{- $pods := until (include "hind.podCount" .root | int) -}}
+{{- $tls := ternary (print "?sslEnabled=true;trustStorePath=/etc/hind/tls/" $values.tls.caKey) "" (not (empty $values.tls.secretName)) -}}
+<connectors>
+  {{- range $pods }}
+  <connector name="{{ $name }}-{{ . }}">tcp://{{ $name }}-{{ . }}.{{ include "hind.domain" $.root }}:{{ int $values.ports.core }}{{ $tls }}</connector>
+  {{- end }}
+</connectors>
+<cluster-user>hind:cluster</cluster-user>
+<cluster-password>@CLUSTER_PASSWORD@</cluster-password>
+<cluster-connections>
+  <cluster-connection name="hind">
+    <connector-ref>{{ $name }}-{{ .ordinal }}</connector-ref>
+    <message-load-balancing>{{ $values.broker.loadBalancing }}</message-load-balancing>
+    <max-hops>1</max-hops>
+    <static-connectors>
+      {{- range without $pods .ordinal }}
+      <connector-ref>{{ $name }}-{{ . }}</connector-ref>
+      {{- end }}
+    </static-connectors>
+  </cluster-connection>
+</cluster-connections>
+{{- end -}}
+
+{{/* Competing primaries: there is no failback to interrupt clients, and a pod that lost its volume still knows its node id. */}}
+{{- define "hind.haPolicy" -}}
+{{- $node := printf "%s-node-%d" (include "hind.name" .root) (div .ordinal 2) -}}
+<ha-policy>
+  <replication>
+    <primary>
+      <group-name>{{ $node }}</group-name>
+      <coordination-id>{{ printf "%s/%s" .root.Release.Namespace $node | sha256sum | trunc 16 }}</coordination-id>
+      <manager>
+        <class-name>org.apache.artemis.lock.kube.KubeLockManager</class-name>
+        <properties>
+          <property key="lease-name" value="{{ $node }}"/>
+          <property key="lease-timeout" value="{{ int .root.Values.leaseSeconds }}"/>
+        </properties>
+      </manager>
+    </primary>
+  </replication>
+</ha-policy>
+{{- end -}}
+
+{{- define "hind.securitySettings" -}}
+<security-settings>
+  {{- range $match, $roles := .securitySettings }}{{ if kindIs "map" $roles }}
+  {{- $granted := dict }}
+  {{- range $role, $permissions := $roles }}{{ range $permissions }}
+  {{- $_ := set $granted . (append (get $granted . | default list) $role) }}
+  {{- end }}{{ end }}
+  <security-setting match="{{ html $match }}">
+    {{- range $permission, $holders := $granted }}
+    <permission type="{{ $permission }}" roles="{{ join "," $holders }}"/>
+    {{- end }}
+  </security-setting>
+  {{- end }}{{ end }}
+</security-settings>
+{{- end -}}
+
+{{/* toJson keeps a large number from being printed as 1e+06. */}}
+{{- define "hind.addressSettings" -}}
+<address-settings>
+  {{- range $match, $settings := .addressSettings }}{{ if $settings }}
+  <address-setting match="{{ html $match }}">
+    {{- range $element, $value := $settings }}
+    <{{ $element }}>{{ ternary $value (toJson $value) (kindIs "string" $value) | html }}</{{ $element }}>
+    {{- end }}
+  </address-setting>
+  {{- end }}{{ end }}
+</address-settings>
+{{- end -}}
+
+{{- define "hind.addresses" -}}
+<addresses>
+  {{- range $address, $types := .addresses }}{{ if kindIs "map" $types }}
+  <address name="{{ html $address }}">
+    {{- range $type, $queues := $types }}
+    <{{ $type }}>{{ range $queues }}<queue name="{{ html . }}"/>{{ end }}</{{ $type }}>
+    {{- end }}
+  </address>
+  {{- end }}{{ end }}
+</addresses>
+{{- end -}}
+
+{{- define "hind.roles" -}}
+{{- $members := dict -}}
+{{- range $user, $roles := .Values.auth.users }}{{ range $roles -}}
+{{- $_ := set $members . (append (get $members . | default list) $user) -}}
+{{- end }}{{ end -}}
+{{- range $role, $users := $members }}{{ $role }}={{ join "," $users }}{{ "\n" }}{{ end -}}
+{{- end -}}
+
+{{/* The ConfigMap's data. start.sh copies each `etc.NAME` into the instance. */}}
+{{- define "hind.configuration" -}}
+{{- $data := dict "start.sh" (.Files.Get "files/start.sh") "etc.artemis-roles.properties" (include "hind.roles" .) -}}
+{{- range $path, $_ := .Files.Glob "files/etc/*" }}{{ $_ := set $data (print "etc." (base $path)) ($.Files.Get $path) }}{{ end -}}
+{{- range until (include "hind.podCount" . | int) -}}
+{{- $_ := set $data (printf "pod-%d.xml" .) (include "hind.brokerXml" (dict "root" $ "ordinal" .)) -}}
+{{- end -}}
+{{- with .Values.broker.properties }}{{ $_ := set $data "etc.broker.properties" . }}{{ end -}}
+{{- range $name, $text := .Values.broker.files }}{{ $_ := set $data (print "etc." $name) $text }}{{ end -}}
+{{- toYaml $data -}}
+{{- end -}}

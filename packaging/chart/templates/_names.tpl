@@ -1,0 +1,65 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+
+{{/* A DNS label of at most 52 characters: a StatefulSet adds 11 to its name in a label of its pods. */}}
+{{- define "hind.name" -}}
+{{- $name := ternary .Release.Name (printf "%s-hind" .Release.Name) (contains "hind" .Release.Name) -}}
+{{- if .Values.fullnameOverride -}}
+{{- .Values.fullnameOverride -}}
+{{- else if regexMatch "^[a-z][-a-z0-9]{0,51}$" $name -}}
+{{- $name -}}
+{{- else -}}
+{{- printf "hind-%s-%s" (.Release.Name | replace "." "-" | trunc 38) (sha256sum .Release.Name | trunc 8) -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "hind.podCount" -}}
+{{- mul .Values.nodes (ternary 2 1 .Values.replicated) -}}
+{{- end -}}
+
+{{/* Empty for a single broker. */}}
+{{- define "hind.hasPeers" -}}
+{{- if gt (include "hind.podCount" . | int) 1 }}true{{ end -}}
+{{- end -}}
+
+{{/* The domain of the pods' host names. */}}
+{{- define "hind.domain" -}}
+{{- include "hind.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain -}}
+{{- end -}}
+
+{{- define "hind.secretName" -}}
+{{- .Values.auth.existingSecret | default (include "hind.name" .) -}}
+{{- end -}}
+
+{{/* The keys of the credentials Secret, as a JSON list. */}}
+{{- define "hind.secretKeys" -}}
+{{- $keys := list -}}
+{{- range $user, $roles := .Values.auth.users }}{{ if $roles }}{{ $keys = append $keys (print "password-" $user) }}{{ end }}{{ end -}}
+{{- if not $keys }}{{ fail "auth.users has no user, so no client could log in" }}{{ end -}}
+{{- if include "hind.hasPeers" . }}{{ $keys = append $keys "cluster-password" }}{{ end -}}
+{{- toJson $keys -}}
+{{- end -}}
+
+{{- define "hind.selector" -}}
+app.kubernetes.io/name: hind
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
+{{- define "hind.labels" -}}
+{{ include "hind.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
+{{- end -}}
+
+{{- define "hind.metadata" -}}
+name: {{ include "hind.name" . }}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "hind.labels" . | nindent 2 }}
+{{- end -}}
+
+{{- define "hind.servicePorts" -}}
+{{- range $name, $port := .Values.ports }}{{ if $port }}
+- {name: {{ $name }}, port: {{ int $port }}, targetPort: {{ $name }}}
+{{- end }}{{ end -}}
+{{- end -}}

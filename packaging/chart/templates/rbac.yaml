@@ -1,0 +1,40 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+{{- $name := include "hind.name" . -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "hind.metadata" . | nindent 2 }}
+  annotations: {{ toJson .Values.serviceAccount.annotations }}
+automountServiceAccountToken: false
+{{- if .Values.replicated }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  {{- include "hind.metadata" . | nindent 2 }}
+rules:
+  # A PUT that creates a deleted Lease again needs `create`. With resourceNames it allows no other Lease.
+  - apiGroups: [coordination.k8s.io]
+    resources: [leases]
+    verbs: [get, create, update]
+    resourceNames:
+      {{- range until (int .Values.nodes) }}
+      - {{ $name }}-node-{{ . }}
+      {{- end }}
+  # For the label hind/role.
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [patch]
+    resourceNames:
+      {{- range until (include "hind.podCount" . | int) }}
+      - {{ $name }}-{{ . }}
+      {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  {{- include "hind.metadata" . | nindent 2 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+{{- end }}

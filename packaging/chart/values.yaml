@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+
+# The number of nodes. More than one form a cluster.
+nodes: 1
+# Makes each node a replicated pair: two pods, and a Lease that decides which of them is active.
+replicated: false
+# Seconds after which the Lease of a silent active broker expires, so that its replica can take over.
+leaseSeconds: 15
+# Confirms an upgrade that lowers `nodes`. The messages of the removed nodes stay on their volumes, undelivered.
+allowScaleDown: false
+
+image:
+  repository: hind
+  # The default is the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+auth:
+  # Users and their roles. The role `amq` has all permissions and may use the console. `admin: null` removes that user.
+  users:
+    admin: [amq]
+  # A Secret with the key `password-USER` for each user, and `cluster-password` if there is more than one pod.
+  # Without it the chart generates the passwords once. Set it if you deploy the output of `helm template`.
+  existingSecret: ""
+
+tls:
+  # A kubernetes.io/tls Secret. With it, all acceptors and the connections between brokers use TLS.
+  secretName: ""
+  # The key in that Secret of the certificates by which brokers verify each other.
+  caKey: ca.crt
+
+# The acceptors' ports. `core` serves every protocol; null removes one of the others.
+ports:
+  core: 61616
+  amqp: 5672
+  mqtt: 1883
+  stomp: 61613
+
+broker:
+  # Address -> `anycast` and `multicast` -> names of queues.
+  addresses:
+    DLQ: {anycast: [DLQ]}
+    ExpiryQueue: {anycast: [ExpiryQueue]}
+  # Match -> element of <address-setting> -> value.
+  addressSettings:
+    "#":
+      dead-letter-address: DLQ
+      expiry-address: ExpiryQueue
+      auto-delete-queues: false
+      auto-delete-addresses: false
+      redistribution-delay: 1000
+  # Match -> role -> permissions. Only the most specific match applies to an address.
+  securitySettings:
+    "#":
+      amq: [createAddress, deleteAddress, createDurableQueue, deleteDurableQueue, createNonDurableQueue, deleteNonDurableQueue,
+            send, consume, browse, manage]
+  # The cluster's message-load-balancing.
+  loadBalancing: ON_DEMAND
+  # Further elements of <core>, such as <diverts>.
+  xml: ""
+  # The text of broker.properties, which overrides broker.xml.
+  properties: ""
+  # File name -> text. These go into the instance's etc folder, and replace the chart's files of the same name.
+  files: {}
+
+persistence:
+  size: 8Gi
+  # Null selects the default class.
+  storageClass: null
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+serviceAccount:
+  annotations: {}
+
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# Lets evictions take one pod at a time, if there is more than one.
+disruptionBudget: true
+# Keeps the pods on different values of the topology key: `required`, `preferred` or `none`.
+antiAffinity: preferred
+antiAffinityTopologyKey: kubernetes.io/hostname
+
+# Half of the memory limit is the default global-max-size.
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+  limits: {memory: 512Mi}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 1001
+  runAsGroup: 1001
+  fsGroup: 1001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+
+startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
+livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 3}
+readinessProbe: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
+terminationGracePeriodSeconds: 60
+
+fullnameOverride: ""
+clusterDomain: cluster.local
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+# A podAntiAffinity here replaces that of `antiAffinity`.
+affinity: {}
+topologySpreadConstraints: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
