@@ -22,6 +22,7 @@ from typing import Any, Self, TypeVar
 
 import container
 from api_server import ApiServer
+
 from ha.network import NAMESPACES, Network, address
 
 NODE = "node"

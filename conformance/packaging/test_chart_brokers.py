@@ -15,13 +15,14 @@ from typing import Any
 
 import pytest
 from api_server import PROGRAMS, ApiServer, issue_certificate
-from broker import wait_until
 from conftest import needs, needs_namespaces
+from kubelet import NODE, Kubelet, Pod, in_namespace, request
+from release import Release
+
+from broker import wait_until
 from ha.ledger import Ledger
 from ha.network import Network, address
 from ha.programs import Programs
-from kubelet import NODE, Kubelet, Pod, in_namespace, request
-from release import Release
 
 CONTROL_PLANE = "witness"
 POD_HOSTS = ["a", "b", "north-a", "north-b"]
@@ -76,6 +77,11 @@ class Site:
             assert pod.process
             self.kubelet.held.add(pod.name)
             pod.process.kill()
+            pod.process.wait()
+
+    def empty_volume(self, pod: Pod) -> None:
+        for entry in list((self.kubelet.folder / f"data-{pod.name}").iterdir()):
+            shutil.rmtree(entry)
 
     @contextlib.contextmanager
     def cut(self, *links: tuple[str, str]) -> Iterator[None]:
@@ -176,12 +182,14 @@ def test_a_single_broker_serves_tls_and_renews_its_certificate_without_a_restart
     first = site.certify("first")
     queue = "a&b<c>\"'"
     broker = {"addresses": {queue: {"anycast": [queue]}}, "addressSettings": {"big.#": {"max-size-bytes": 10_000_000}}}
-    site.deploy({"tls": {"secretName": "tls"}, "auth": {"existingSecret": "logins"}, "broker": broker | {"properties": "name=renamed"}})
+    texts = {"properties": "name=renamed", "xml": "<global-max-size>123456789</global-max-size>"}
+    site.deploy({"tls": {"secretName": "tls"}, "auth": {"existingSecret": "logins"}, "broker": broker | texts})
     pod, options = site.kubelet.pods["hind-0"], f"?sslEnabled=true&trustStorePath={site.release.server.ca}"
     site.serves(pod)
     assert site.kubelet.probe(pod, pod.manifest["spec"]["containers"][0]["livenessProbe"]["httpGet"]["path"])
     assert not any("projected" in volume for volume in pod.manifest["spec"]["volumes"])
-    assert queue in pod.log() and "renamed" in pod.log() and " WARN " not in pod.log()
+    assert all(text in pod.log() for text in [queue, "renamed", "123456789"])
+    assert " WARN " not in pod.log()
     site.client(pod, "producer", AWKWARD, options)
     with pytest.raises(AssertionError, match="AMQ229031"):
         site.client(pod, "producer", AWKWARD.strip(), options)
@@ -253,12 +261,25 @@ def test_a_pair_survives_a_rolling_update_a_lost_volume_and_a_full_stop(site: Si
         site.wait(lambda: disruptions() == 1, "a budget that allows one eviction")
         site.kill(active, replica)
         site.wait(lambda: disruptions() == 0 and not active.ready and not replica.ready, "a budget that allows no eviction")
-        for entry in list((site.kubelet.folder / f"data-{active.name}").iterdir()):
-            shutil.rmtree(entry)
+        site.empty_volume(active)
+        logged = len(active.log())
         site.kubelet.held.remove(active.name)
-        site.wait(lambda: site.kubelet.probe(active, "/livez"), "the start of the emptied broker")
+        site.wait(lambda: "HIND5001" in active.log()[logged:], "the emptied broker's refusal to serve without its peer")
         site.kubelet.held.clear()
         site.settled_pair()
+
+
+def test_a_pair_that_lost_both_volumes_starts_after_its_lease_is_deleted(site: Site) -> None:
+    site.deploy(PAIR)
+    pods = site.settled_pair()
+    site.kill(*pods)
+    site.wait(lambda: not any(pod.ready for pod in pods), "the end of both brokers")
+    for pod in pods:
+        site.empty_volume(pod)
+    site.kubelet.api("DELETE", "leases/hind-node-0", group="apis/coordination.k8s.io/v1")
+    site.kubelet.held.clear()
+    active, _ = site.settled_pair()
+    assert site.release.get("lease", "hind-node-0")["spec"]["holderIdentity"].startswith(active.name)
 
 
 def test_the_ledger_notices_two_active_brokers(site: Site) -> None:
