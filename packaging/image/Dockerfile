@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+# From the repository's root: docker build --file packaging/image/Dockerfile --tag hind .
+# The settings of the last stage are those of config.json; a test compares them.
+
+FROM rust:1.95-bookworm AS build
+RUN apt-get update && apt-get install --yes --no-install-recommends cmake python3
+WORKDIR /source
+COPY . .
+RUN cargo build --locked --profile dist
+RUN packaging/stage target/dist/hind /staged && packaging/image/rootfs /staged /rootfs \
+    && chown 1001:0 /rootfs/var/lib/artemis-instance
+
+FROM scratch
+COPY --from=build /rootfs /
+LABEL org.opencontainers.image.title="Hind"
+LABEL org.opencontainers.image.description="A message broker that replaces Apache ActiveMQ Artemis"
+LABEL org.opencontainers.image.licenses="Apache-2.0"
+ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+ENV JAVACMD=/opt/artemis/bin/java-command
+ENV ARTEMIS_USER=artemis
+ENV ARTEMIS_PASSWORD=artemis
+ENV ANONYMOUS_LOGIN=false
+ENV EXTRA_ARGS="--http-host 0.0.0.0 --relax-jolokia"
+USER 1001:1001
+EXPOSE 1883 5445 5672 8161 61613 61616
+VOLUME ["/var/lib/artemis-instance"]
+WORKDIR /var/lib/artemis-instance
+HEALTHCHECK --interval=5s --timeout=10s --start-period=3600s --retries=3 CMD ["/opt/artemis/bin/health-check"]
+ENTRYPOINT ["/docker-run.sh"]
+CMD ["run"]
