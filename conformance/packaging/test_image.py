@@ -11,10 +11,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from broker import children, wait_until
 from conftest import REPOSITORY, needs, needs_namespaces
-from ha.network import Network, address
 from image_container import INSTANCE, SECONDS, Container
+
+from broker import children, wait_until
+from ha.network import Network, address
 
 SOURCES = REPOSITORY / "packaging" / "image"
 STARTED = "AMQ241004"
@@ -40,7 +41,8 @@ def image(archive: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def network() -> Iterator[Network]:
+def network(image: Path) -> Iterator[Network]:
+    """Depends on `image`, which checks that this user may make namespaces."""
     with Network(["a", "b", "witness", "clients"]) as made:
         yield made
 
@@ -99,7 +101,7 @@ def test_variables_and_overrides_shape_the_instance(container: Container, tmp_pa
 
 @pytest.mark.parametrize(("by", "status"), [(signal.SIGTERM, 143), (signal.SIGKILL, None)])
 def test_an_interrupted_first_start_is_repeated(container: Container, by: signal.Signals, status: int | None) -> None:
-    # The command waits for this pipe, which holds the start between the creation and the overrides.
+    # This `find` blocks, which holds the start between the creation and the overrides.
     tools = container.volume / "tools"
     tools.mkdir()
     os.mkfifo(tools / "pipe")
@@ -138,14 +140,35 @@ def test_the_health_check_fails_on_a_suspended_broker(container: Container) -> N
     assert not container.is_healthy()
 
 
-def test_a_volume_of_artemis_runs_with_unchanged_scripts_and_a_read_only_etc(container: Container, network: Network, artemis: Path) -> None:
+def with_artemis(container: Container, artemis: Path, words: list[str]) -> str:
+    """Runs Artemis on the volume as its image does, and returns the output of one command."""
     script = f"""mount -t tmpfs none /var/lib; mkdir {INSTANCE}; mount --bind "$1" {INSTANCE}; cd {INSTANCE}
-        "$2" create --user artemis --password artemis --silent --require-login --http-host 0.0.0.0 --relax-jolokia --no-autotune .
-        bin/artemis run >log/out 2>&1 &
+        [ -f etc/broker.xml ] || "$2" create --user artemis --password artemis --silent --require-login --http-host 0.0.0.0 --relax-jolokia .
+        : >log/out; bin/artemis run >>log/out 2>&1 &
         until grep -q AMQ221007 log/out; do kill -0 $!; sleep 0.2; done
-        bin/artemis {shlex.join(SEND)} --user artemis --password artemis
+        bin/artemis {shlex.join(words)} --user artemis --password artemis
         kill $!; wait $! || true; chown -R 1001:1001 ."""
-    subprocess.run(network.command("a", ["unshare", "--mount", "sh", "-ec", script, "sh", container.volume, artemis]), check=True, timeout=300)
+    command = ["ip", "netns", "exec", container.namespace, "unshare", "--mount", "sh", "-ec", script, "sh", str(container.volume), str(artemis)]
+    return subprocess.check_output(command, text=True, timeout=300)
+
+
+def test_a_read_only_etc_on_an_empty_volume_is_used_if_it_is_complete(container: Container, tmp_path: Path) -> None:
+    container.start("version")
+    assert container.process.wait(SECONDS) == 0
+    etc = container.read_only[f"{INSTANCE}/etc"] = (container.volume / "etc").rename(tmp_path / "etc")
+    shutil.rmtree(container.volume / "bin")
+    (etc / "login.config").rename(tmp_path / "login.config")
+    container.start()
+    container.wait_for("is read-only and lacks login.config")
+    assert container.process.wait(SECONDS) == 1
+    (tmp_path / "login.config").rename(etc / "login.config")
+    container.start()
+    container.wait_for(STARTED)
+    container.artemis(*SEND)
+
+
+def test_a_volume_of_artemis_runs_with_a_read_only_etc_and_can_go_back(container: Container, artemis: Path) -> None:
+    with_artemis(container, artemis, SEND)
     launcher = (container.volume / "bin" / "artemis").read_bytes()
     container.read_only[f"{INSTANCE}/etc"] = container.volume / "etc"
     container.environment["JAVA_ARGS_APPEND"] = "-Dbrokerconfig.addressConfigurations.o.queueConfigs.appended.routingType=ANYCAST"
@@ -159,6 +182,9 @@ def test_a_volume_of_artemis_runs_with_unchanged_scripts_and_a_read_only_etc(con
     container.environment["JAVA_ARGS_APPEND"] = "-Djava.security.auth.login.config=/other"
     container.start()
     container.wait_for("make that a link to it")
+    for pattern in ["*/hind-*", "journal/node.state", "journal/journal.manifest", "journal/space.reserve"]:
+        subprocess.run(["rm", "-rf", *(container.volume / "data").glob(pattern)], check=True)
+    assert "first order" in with_artemis(container, artemis, RECEIVE)
 
 
 def test_the_compose_file_fails_over(image: Path, network: Network, tmp_path: Path) -> None:

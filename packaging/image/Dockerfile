@@ -17,6 +17,7 @@ LABEL org.opencontainers.image.description="A message broker that replaces Apach
 LABEL org.opencontainers.image.licenses="Apache-2.0"
 ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 ENV JAVACMD=/opt/artemis/bin/java-command
+ENV HIND_LOG_LIVE=true
 ENV ARTEMIS_USER=artemis
 ENV ARTEMIS_PASSWORD=artemis
 ENV ANONYMOUS_LOGIN=false
