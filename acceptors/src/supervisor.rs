@@ -7,6 +7,7 @@ pub(crate) mod management;
 pub mod markers;
 pub(crate) mod monitor;
 pub mod network;
+pub mod restarts;
 pub(crate) mod state_report;
 pub(crate) mod trim;
 pub mod watchdog;
@@ -111,8 +112,7 @@ impl Supervisor {
         let connections = TaskTracker::new();
         let acceptors = std::mem::take(&mut options.acceptors);
         if let Some(directory) = &options.marker_directory {
-            // A marker file that exists already was meant for the previous run.
-            markers::take(directory, true);
+            restarts::discard_stale_marker(directory);
         }
         if options.journal.is_none() {
             options.disk_scan_period = None;
@@ -218,6 +218,10 @@ impl Supervisor {
         match ending {
             _ if self.failed => Ending::Failed,
             Ending::Stopped if self.is_network_unhealthy => Ending::CutOff,
+            // The node asked for the restart before it learned of the request to stop.
+            Ending::Again if stop_deadline.is_some() && !self.is_network_unhealthy => {
+                Ending::Stopped
+            }
             ending => ending,
         }
     }
@@ -330,6 +334,10 @@ impl Supervisor {
             self.log_ha_event(&HaEvent::BackupServes);
         }
         self.notice(Notice::Active);
+        if std::env::var_os("HIND_LOG_LIVE").is_some_and(|it| it == "true") {
+            // Artemis's wording before 2.32, for which Testcontainers for Go waits.
+            Line::server_info("Server is now live".to_owned()).log();
+        }
         allocator::trim();
     }
 

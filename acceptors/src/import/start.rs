@@ -28,8 +28,8 @@ use crate::disk::store_lock::IMPORTED_STORE;
 use crate::logging::catalogue::import;
 use crate::options::{BrokerOptions, Directories};
 use crate::startup::{assembly, pairing};
-use crate::supervisor::markers;
 use crate::supervisor::network::until_stop_marker;
+use crate::supervisor::restarts;
 use crate::system::entropy;
 use crate::system::signals::Signals;
 
@@ -95,8 +95,7 @@ fn watch_for_stop(
 ) -> io::Result<()> {
     let mut signals = options.signals.then(Signals::new).transpose()?;
     if let Some(directory) = &options.marker_directory {
-        // A marker file that exists already was meant for the previous run.
-        markers::take(directory, true);
+        restarts::discard_stale_marker(directory);
     }
     let options = options.clone();
     tokio::spawn(async move {

@@ -6,6 +6,7 @@ use std::io;
 use tokio::{runtime, time};
 
 use super::markers::{self, Marker};
+use super::restarts;
 use crate::network_check::until_healthy;
 use crate::options::BrokerOptions;
 use crate::system::signals::Signals;
@@ -25,8 +26,7 @@ pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bo
     runtime.block_on(async {
         let mut signals = options.signals.then(Signals::new).transpose()?;
         if let Some(directory) = options.marker_directory.as_deref().filter(|_| !stopped) {
-            // A marker file that exists already was meant for the previous run.
-            markers::take(directory, true);
+            restarts::discard_stale_marker(directory);
         }
         tokio::select! {
             () = until_healthy(check, &options.name, stopped) => Ok(true),

@@ -4,13 +4,46 @@
 use std::fs;
 use std::io;
 
+use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::logging::line::Line;
 
+/// Exists while there is a [`Retention`], and holds the streams while no [`Signals`] does.
+static RETAINED: Mutex<Option<Option<Streams>>> = Mutex::new(None);
+
+/// While it lives, a signal that arrives between one [`Signals`] and the next goes to the next. Otherwise it would be lost: the
+/// handlers stay installed, and a new stream reports only later signals.
+#[derive(Debug)]
+pub(crate) struct Retention(());
+
+impl Retention {
+    pub fn begin() -> Self {
+        *RETAINED.lock() = Some(None);
+        Self(())
+    }
+}
+
+impl Drop for Retention {
+    fn drop(&mut self) {
+        *RETAINED.lock() = None;
+    }
+}
+
 /// SIGTERM, SIGINT, SIGHUP and SIGQUIT.
 #[derive(Debug)]
-pub struct Signals {
+pub struct Signals(Option<Streams>);
+
+impl Drop for Signals {
+    fn drop(&mut self) {
+        if let Some(retained) = RETAINED.lock().as_mut() {
+            *retained = self.0.take();
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Streams {
     term: Signal,
     int: Signal,
     /// `None` under `nohup`.
@@ -24,15 +57,18 @@ impl Signals {
     /// # Errors
     /// A handler cannot be installed.
     pub fn new() -> io::Result<Self> {
+        if let Some(streams) = RETAINED.lock().as_mut().and_then(Option::take) {
+            return Ok(Self(Some(streams)));
+        }
         let hangup = SignalKind::hangup();
-        Ok(Self {
+        Ok(Self(Some(Streams {
             term: signal(SignalKind::terminate())?,
             int: signal(SignalKind::interrupt())?,
             hangup: (!may_be_ignored(hangup))
                 .then(|| signal(hangup))
                 .transpose()?,
             quit: signal(SignalKind::quit())?,
-        })
+        })))
     }
 
     /// Waits for a signal to stop; for ever without signals. SIGQUIT logs the state of the process meanwhile.
@@ -42,12 +78,12 @@ impl Signals {
 
     /// As [`Signals::next`], with `state` in the line for SIGQUIT.
     pub(crate) async fn next_reporting(this: &mut Option<Self>, state: impl Fn() -> String) {
-        let Some(Self {
+        let Some(Self(Some(Streams {
             term,
             int,
             hangup,
             quit,
-        }) = this
+        }))) = this
         else {
             return std::future::pending().await;
         };
