@@ -34,7 +34,7 @@ pub struct Arguments {
     /// The folder of the configuration, absolute or relative to the instance. Default: the one that bin/artemis names.
     #[arg(long)]
     etc: Option<PathBuf>,
-    /// Set ARTEMIS_HOME in the profile, which is ${artemis.home}. Default: unchanged.
+    /// Set ARTEMIS_HOME in the profile, which is ${artemis.home}. Default: unchanged, unless it is the home of another Hind.
     #[arg(long = "home", value_name = "HOME")]
     installation: Option<PathBuf>,
     /// Words to add to JAVA_ARGS in the profile; each -Dname=value defines ${name}.

@@ -36,6 +36,8 @@ if [ -n "$HIND_HOME" ] && [ -x "$HIND_HOME/bin/hind" ]; then
     hind="$HIND_HOME/bin/hind"
 elif [ -n "$HIND_HOME" ]; then
     hind="$HIND_HOME/hind"
+elif [ -n "$ARTEMIS_HOME" ] && [ -x "$ARTEMIS_HOME/bin/hind" ]; then
+    hind="$ARTEMIS_HOME/bin/hind"
 else
     hind=@{program}
     # The program may have moved since; then the one on the path is as good.

@@ -98,8 +98,9 @@ impl Plan {
         let profile = fs::read(&path).map_err(|error| Failure::io("read", &path, &error))?;
         self.profile = PropertiesFile::decode(&profile);
         let mut lines = Vec::new();
-        if let Some(given) = &arguments.installation {
-            let path = std::path::absolute(given).map_err(|it| Failure::io("find", given, &it))?;
+        if let Some(given) = arguments.installation.clone().or_else(|| self.new_home()) {
+            let path =
+                std::path::absolute(&given).map_err(|it| Failure::io("find", &given, &it))?;
             lines.push(format!("ARTEMIS_HOME={}", shell(&path.to_string_lossy())));
         }
         if !old.properties.is_empty() {
@@ -121,6 +122,14 @@ impl Plan {
         }
         utility = appended(utility, &lines, &arguments.java_utility_options);
         self.write(path, "etc", utility)
+    }
+
+    /// This program's home, if the profile names that of another Hind, which the launcher would go on running.
+    fn new_home(&self) -> Option<PathBuf> {
+        let program = |home: &Path| fs::canonicalize(home.join("bin/hind")).ok();
+        let old = program(Path::new(&self.known_variable("ARTEMIS_HOME")?))?;
+        let home = crate::instance::installation_directory();
+        (program(&home) != Some(old)).then_some(home)
     }
 
     /// Gives the instance the definitions that the new launcher will give it.
