@@ -6,7 +6,7 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderValue, StatusCode};
 
 use crate::Response;
-use crate::status::{Fault, Severity, Status};
+use crate::status::{Condition, Fault, Severity, Status};
 
 /// A question about the broker's health.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,6 +15,8 @@ pub enum Probe {
     Live,
     /// Fails while clients are not served here.
     Ready,
+    /// As [`Probe::Ready`], but a passive broker that can take over passes.
+    ReadyOrStandby,
     /// Fails while anything needs attention. A passive broker that can take over is healthy.
     Health,
 }
@@ -30,11 +32,27 @@ impl Probe {
         }
     }
 
+    /// `/readyz?standby` also accepts a broker that stands by.
+    #[must_use]
+    pub fn with_query(self, query: Option<&str>) -> Self {
+        let mut parameters = query.unwrap_or_default().split('&');
+        let has_standby = parameters.any(|it| matches!(it, "standby" | "standby=true"));
+        match self {
+            Self::Ready if has_standby => Self::ReadyOrStandby,
+            other => other,
+        }
+    }
+
     /// Whether a broker with these faults passes.
     pub fn passes(self, faults: &[Fault]) -> bool {
+        let is_passive = faults.iter().any(|it| it.condition == Condition::Passive);
         !faults.iter().any(|fault| match self {
             Self::Live => fault.severity == Severity::Fatal,
             Self::Ready => fault.severity != Severity::Degraded,
+            Self::ReadyOrStandby => match fault.condition {
+                Condition::PeerMissing | Condition::ReplicaSynchronizing => is_passive,
+                _ => fault.severity > Severity::Degraded,
+            },
             Self::Health => fault.severity != Severity::Standby,
         })
     }
@@ -141,6 +159,28 @@ mod tests {
             with(Role::Stopping, Replica::Absent),
             "stopping /readyz /healthz"
         );
+    }
+
+    #[test]
+    fn with_standby_a_passive_broker_is_ready_once_it_can_take_over() {
+        let passes = |query, role, replica| {
+            let status = Status {
+                role,
+                pair: Some(Pair {
+                    replica,
+                    ..Pair::default()
+                }),
+                ..Status::default()
+            };
+            let probe = Probe::Ready.with_query(Some(query));
+            probe.passes(&status.faults())
+        };
+        let by_replica = |role| Replica::ALL.map(|replica| passes("a&standby", role, replica));
+        assert_eq!(by_replica(Role::Passive), [false, false, true]);
+        assert_eq!(by_replica(Role::Active), [true; 3]);
+        assert_eq!(by_replica(Role::Starting), [false; 3]);
+        assert_eq!(by_replica(Role::Stopping), [false; 3]);
+        assert!(!passes("standby=false", Role::Passive, Replica::InSync));
     }
 
     #[test]

@@ -94,7 +94,10 @@ impl Site {
             Route::Console(base, path) => self.console(request, arrival, base, path).await,
             Route::Unknown => reply::not_found(),
             _ if !is_read => reply::only_methods("GET, HEAD"),
-            Route::Health(probe) => health::handle(probe, &self.monitor.status()),
+            Route::Health(probe) => health::handle(
+                probe.with_query(request.uri().query()),
+                &self.monitor.status(),
+            ),
             Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),
         }

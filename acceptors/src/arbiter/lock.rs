@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use hind_ha::arbiter::{Answer, Asked, Question};
 use hind_ha::identity::BrokerId;
 use hind_ha::policy::{Etcd, TlsParameters, ZooKeeper};
+use hind_model::ha::kubernetes::KubernetesLease;
 use hind_tls::Pem;
 
-use super::{etcd, file, zookeeper};
+use super::{etcd, file, lease, zookeeper};
 use crate::logging::catalogue::arbiters;
 
 /// How long the answer to a holder is delayed if an Artemis broker has taken its lock.
@@ -24,6 +25,8 @@ pub enum LockOptions {
     ZooKeeper(ZooKeeper, Option<Pem>),
     /// Keys in etcd, with certificates for servers under `https`.
     Etcd(Etcd, Option<Pem>),
+    /// A Lease object in Kubernetes.
+    Kubernetes(KubernetesLease),
 }
 
 impl LockOptions {
@@ -33,7 +36,7 @@ impl LockOptions {
     /// A file cannot be used; the text says which and why.
     pub fn secure(&mut self, folder: &Path) -> Result<(), String> {
         let (tls, pem) = match self {
-            Self::Files(_) => return Ok(()),
+            Self::Files(_) | Self::Kubernetes(_) => return Ok(()),
             Self::ZooKeeper(options, pem) => (options.tls.as_ref(), pem),
             Self::Etcd(options, pem) => {
                 let is_secure = |endpoint: &String| endpoint.starts_with("https:");
@@ -84,6 +87,7 @@ enum Backend {
     Files(file::Manager),
     ZooKeeper(Box<zookeeper::Manager>),
     Etcd(etcd::Manager),
+    Kubernetes(lease::Manager),
 }
 
 impl Manager {
@@ -96,6 +100,7 @@ impl Manager {
             LockOptions::Etcd(options, pem) => {
                 Backend::Etcd(etcd::Manager::new(options, pem.as_ref()))
             }
+            LockOptions::Kubernetes(options) => Backend::Kubernetes(lease::Manager::new(options)),
         };
         Self {
             backend,
@@ -109,6 +114,7 @@ impl Manager {
             Backend::Files(manager) => ("the lock folder", manager.ask(request.clone()).await),
             Backend::ZooKeeper(manager) => ("ZooKeeper", manager.ask(&request).await),
             Backend::Etcd(manager) => ("etcd", manager.ask(request.clone()).await),
+            Backend::Kubernetes(manager) => ("Kubernetes", manager.ask(request.clone()).await),
         };
         match outcome {
             Ok(answer) => {

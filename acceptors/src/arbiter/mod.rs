@@ -5,6 +5,7 @@ mod coordinator;
 mod etcd;
 mod file;
 mod file_lock;
+mod lease;
 mod lock;
 pub(crate) mod vote_server;
 mod voter_set;

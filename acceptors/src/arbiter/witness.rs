@@ -23,6 +23,7 @@ use crate::logging::quota::Quota;
 use crate::socket::{Socket, tls};
 use crate::system::clock::Clock;
 use crate::system::signals::Signals;
+use crate::system::systemd::{self, NotifyState};
 
 /// The options of a witness.
 #[derive(Clone, Debug)]
@@ -66,11 +67,26 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
             options.data.display()
         ))
         .log();
-        tokio::select! {
+        systemd::notify(&[NotifyState::Ready]);
+        tokio::spawn(feed_watchdog());
+        let outcome = tokio::select! {
             error = accept(&listener, Arc::new(server), options.tls) => Err(error),
             () = Signals::next(&mut signals) => Ok(()),
-        }
+        };
+        systemd::notify(&[NotifyState::Stopping]);
+        outcome
     })
+}
+
+/// Runs on the thread that answers the brokers, so it stops when that hangs.
+async fn feed_watchdog() {
+    let Some(period) = systemd::watchdog_period() else {
+        return;
+    };
+    loop {
+        systemd::notify(&[NotifyState::Watchdog]);
+        tokio::time::sleep(period).await;
+    }
 }
 
 /// Accepts connections until the disk fails.

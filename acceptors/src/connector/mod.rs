@@ -2,4 +2,5 @@
 //! Outgoing sockets and name resolution.
 
 pub mod dialer;
+pub(crate) mod http_agent;
 pub(crate) mod resolver;

@@ -94,6 +94,7 @@ fn lock(service: &LockService, instance: &Path) -> LockOptions {
         LockService::File { locks_folder } => LockOptions::Files(instance.join(locks_folder)),
         LockService::ZooKeeper(options) => LockOptions::ZooKeeper(options.clone(), None),
         LockService::Etcd(options) => LockOptions::Etcd(options.clone(), None),
+        LockService::Kubernetes(options) => LockOptions::Kubernetes(options.clone()),
     }
 }
 

@@ -198,5 +198,6 @@ fn arbiter_kind(options: &ArbiterOptions) -> &'static str {
         ArbiterOptions::Lock(LockOptions::Files(_)) => "file",
         ArbiterOptions::Lock(LockOptions::ZooKeeper(..)) => "zookeeper",
         ArbiterOptions::Lock(LockOptions::Etcd(..)) => "etcd",
+        ArbiterOptions::Lock(LockOptions::Kubernetes(_)) => "kubernetes",
     }
 }

@@ -8,3 +8,4 @@ pub(crate) mod latencies;
 pub mod memory;
 pub(crate) mod process;
 pub mod signals;
+pub(crate) mod systemd;

@@ -12,7 +12,7 @@ use crate::failure::{Failure, Outcome};
 use crate::instance::broker_properties;
 use crate::instance::configuration::{Configuration, Overrides, Remark};
 use crate::instance::realms::Realms;
-use crate::instance::{Instance, InstanceArgument};
+use crate::instance::{Instance, InstanceArgument, variables};
 use crate::print_line;
 use clap::ValueEnum;
 use hind_acceptors::auth::login::Authenticator;
@@ -22,8 +22,10 @@ use hind_acceptors::http::WebServer;
 use hind_acceptors::logging::catalogue;
 use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::BrokerOptions;
+use hind_acceptors::reporter::{Reporter, Stage};
 use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network;
+use hind_acceptors::supervisor::restarts::Restarts;
 use hind_config::Level;
 use hind_config::security::login_config::Realm;
 use management::ManagedFiles;
@@ -118,6 +120,9 @@ pub fn run(arguments: &Arguments) -> Outcome {
         // The log goes nowhere, and a warning may explain why.
         warning_lines(&notes).for_each(crate::terminal::warn);
     }
+    let _restarts = Restarts::begin();
+    let reporter = Reporter::start(&|name| variables::variable(&instance, name))
+        .map_err(|error| Failure::new(error.to_string()))?;
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;
     let acceptors = std::mem::take(&mut options.acceptors);
@@ -142,7 +147,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
         print_line!("Server stopped!");
         return Ok(());
     }
-    serve(&options, &live, web.as_ref())
+    serve(&options, &live, web.as_ref(), &reporter)
 }
 
 /// The errors that refuse the start, followed by the warnings.
@@ -251,10 +256,19 @@ fn watch_files(
 }
 
 /// Serves an instance until it ends.
-fn serve(options: &BrokerOptions, live: &LiveConfiguration, web: Option<&WebServer>) -> Outcome {
+fn serve(
+    options: &BrokerOptions,
+    live: &LiveConfiguration,
+    web: Option<&WebServer>,
+    reporter: &Reporter,
+) -> Outcome {
     let mut cut_off = false;
     let ending = loop {
+        if options.network_check.is_some() {
+            reporter.enter(Stage::AwaitsNetwork);
+        }
         let may_start = wait_for_network(options, cut_off);
+        reporter.enter(Stage::Starting);
         if !may_start.map_err(|error| {
             Failure::new(format!(
                 "Cannot start the threads for the network check: {error}"
@@ -277,6 +291,7 @@ fn serve(options: &BrokerOptions, live: &LiveConfiguration, web: Option<&WebServ
         if let Some(web) = web {
             web.attach(&broker, may_be_passive);
         }
+        reporter.enter(Stage::Running(broker.monitor()));
         let ending = broker.wait();
         if let Some(web) = web {
             web.detach();

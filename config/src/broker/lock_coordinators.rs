@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hind_model::ha::kubernetes::{OBJECT_NAME, is_object_name};
 use hind_model::ha::policy::LockService;
 
 use crate::broker::acceptors::{Acceptor, named};
@@ -55,6 +56,15 @@ pub(crate) fn read(
     locks
 }
 
+/// A lock id becomes the name of a file, a znode or a Lease.
+fn violated_rule(lock_id: &str, service: Option<&LockService>) -> Option<&'static str> {
+    if matches!(service, Some(LockService::Kubernetes(lease)) if lease.name.is_none()) {
+        return (!is_object_name(lock_id)).then_some(OBJECT_NAME);
+    }
+    let is_invalid = lock_id.is_empty() || lock_id.starts_with('.') || lock_id.contains('/');
+    is_invalid.then_some("a name without / that does not begin with a dot")
+}
+
 fn coordinator(
     element: &Element,
     context: LockContext<'_>,
@@ -66,14 +76,13 @@ fn coordinator(
     let mut reader = Reader::new(Some(element), prefix, findings);
     let lock_id = reader.text("lock-id", &name);
     let check_period = reader.millis("check-period", Duration::from_secs(5));
-    // It is the name of a file, or of a node among others.
-    if lock_id.is_empty() || lock_id.starts_with('.') || lock_id.contains('/') {
+    if let Some(expected) = violated_rule(&lock_id, service.as_ref()) {
         let position = element
             .child("lock-id")
             .map_or(&element.position, |it| &it.text_position);
         let problem = format!("{} is not a valid lock id", shown(&lock_id));
         let error = ConfigError::new(position, "lock-id", problem);
-        findings.error(error.expected("a name without / that does not begin with a dot"));
+        findings.error(error.expected(expected));
         return None;
     }
     let auto_start = element.attribute("auto-start");

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The lock manager of `<manager>` and `<lock-coordinator>`: file locks, ZooKeeper or etcd.
+//! The lock manager of `<manager>` and `<lock-coordinator>`: file locks, ZooKeeper, etcd or a Kubernetes Lease.
 
 use std::time::Duration;
 
+use hind_model::ha::kubernetes::{ApiServer, KubernetesLease, OBJECT_NAME, is_object_name};
 use hind_model::ha::policy::{Etcd, LockService, TlsParameters, ZooKeeper};
 
 use crate::error::{ConfigError, Effective, Findings, Level, Origin};
@@ -23,6 +24,9 @@ const ZOOKEEPER: [&str; 2] = [
     "org.apache.activemq.artemis.lockmanager.zookeeper.CuratorDistributedLockManager",
     "org.apache.activemq.artemis.quorum.zookeeper.CuratorDistributedPrimitiveManager",
 ];
+
+/// The class that locks a Kubernetes Lease (ARTEMIS-6046).
+const KUBERNETES: &str = "org.apache.artemis.lock.kube.KubeLockManager";
 
 /// Artemis has no class for etcd: this name is ours.
 const ETCD: &str = "etcd";
@@ -74,10 +78,14 @@ pub(crate) fn read(
     if name == ETCD {
         return etcd(&mut properties).map(LockService::Etcd);
     }
+    if name == KUBERNETES {
+        return Some(LockService::Kubernetes(kubernetes(&mut properties)));
+    }
     let position = class.map_or(&manager.position, |class| &class.text_position);
     let problem = format!("{} is a Java class, which Hind cannot load", shown(name));
     let error = ConfigError::new(position, "class-name", problem);
-    findings.error(error.expected(format!("{}, {} or {ETCD}", ZOOKEEPER[0], FILE[0])));
+    let expected = format!("{}, {}, {KUBERNETES} or {ETCD}", ZOOKEEPER[0], FILE[0]);
+    findings.error(error.expected(expected));
     None
 }
 
@@ -166,6 +174,26 @@ fn etcd(properties: &mut Properties<'_>) -> Option<Etcd> {
     })
 }
 
+fn kubernetes(properties: &mut Properties<'_>) -> KubernetesLease {
+    const TIMEOUT_DEFAULT: i64 = 30;
+    properties.known = &["hostname", "namespace", "lease-timeout", "lease-name"];
+    properties.reject_unknown();
+    // Artemis takes 0 and less for the default.
+    let seconds = properties.number("lease-timeout", 0, i64::from(i32::MIN)..=86_400);
+    let seconds = if seconds > 0 {
+        seconds
+    } else {
+        TIMEOUT_DEFAULT
+    };
+    KubernetesLease {
+        hostname: properties.text("hostname").map(str::to_owned),
+        namespace: properties.object_name("namespace"),
+        name: properties.object_name("lease-name"),
+        timeout: Duration::from_secs(seconds.unsigned_abs()),
+        server: ApiServer::from_variables(properties.context.variables),
+    }
+}
+
 /// The `<property key="…" value="…"/>` of a manager.
 struct Properties<'a> {
     manager: &'a Element,
@@ -213,6 +241,16 @@ impl<'a> Properties<'a> {
     fn text(&self, key: &str) -> Option<&'a str> {
         let written = self.written(key).map(|value| value.value.as_str());
         written.filter(|text| !text.is_empty())
+    }
+
+    fn object_name(&mut self, key: &str) -> Option<String> {
+        let (name, written) = (self.text(key)?, self.written(key)?);
+        if !is_object_name(name) {
+            let problem = format!("{} is not a valid value for {key}", shown(name));
+            let error = ConfigError::new(&written.position, "property", problem);
+            self.findings.error(error.expected(OBJECT_NAME));
+        }
+        Some(name.to_owned())
     }
 
     /// A password in the clear; one that cannot be unmasked is an error.

@@ -36,6 +36,43 @@ fn an_acceptor_has_its_lock() {
     assert_eq!(named.map(|(name, _)| &**name), Some("clients"));
 }
 
+fn leased(id: &str, properties: &[(&str, &str)]) -> String {
+    let property =
+        |(key, value): &(&str, &str)| format!("<property key=\"{key}\" value=\"{value}\"/>");
+    format!(
+        "<lock-coordinator name=\"clients\"><class-name>org.apache.artemis.lock.kube.KubeLockManager</class-name>\
+         <lock-id>{id}</lock-id><properties>{}</properties></lock-coordinator>",
+        properties.iter().map(property).collect::<String>()
+    )
+}
+
+#[test]
+fn a_kubernetes_lease_has_the_properties_and_defaults_of_artemis() {
+    let lease = |id, properties: &[_]| {
+        let mut settings = read(&leased(id, properties)).expect("valid").settings;
+        let LockService::Kubernetes(lease) = settings.lock_coordinators.remove(0).service else {
+            panic!("not a Lease");
+        };
+        let names = [lease.hostname, lease.namespace, lease.name];
+        (
+            names.map(Option::unwrap_or_default),
+            lease.timeout.as_secs(),
+        )
+    };
+    let unset = ["", "", ""].map(String::from);
+    assert_eq!(lease("id", &[("lease-timeout", "-1")]), (unset, 30));
+    let all = [
+        ("hostname", "h"),
+        ("namespace", "n"),
+        ("lease-name", "l"),
+        ("lease-timeout", "5"),
+    ];
+    assert_eq!(
+        lease("My_Lock", &all),
+        (["h", "n", "l"].map(String::from), 5)
+    );
+}
+
 #[test]
 fn what_would_leave_an_acceptor_without_its_lock_is_an_error() {
     let one = |name: &str, id: &str| {
@@ -50,6 +87,12 @@ fn what_would_leave_an_acceptor_without_its_lock_is_an_error() {
         ),
         (one("clients", "../id"), "\"../id\" is not a valid lock id"),
         (one("clients", "id").replace(FOLDER, ""), "locks-folder"),
+        (leased("My_Lock", &[]), "\"My_Lock\" is not a valid lock id"),
+        (
+            leased("id", &[("namespace", "a/b")]),
+            "\"a/b\" is not a valid value for namespace",
+        ),
+        (leased("id", &[("lease-ttl", "5")]), "unknown property"),
     ] {
         let errors = read(&lock).expect_err(expected);
         let said: Vec<_> = errors.iter().map(ToString::to_string).collect();

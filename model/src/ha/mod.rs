@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod connector;
+pub mod kubernetes;
 mod node_id;
 pub mod policy;
 mod settings;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use crate::words;
 
 use super::connector::Connector;
+use super::kubernetes::KubernetesLease;
 
 /// The `<ha-policy>` of a broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -216,6 +217,8 @@ pub enum LockService {
     ZooKeeper(ZooKeeper),
     /// etcd, Hind's own.
     Etcd(Etcd),
+    /// A Lease object in Kubernetes (`KubeLockManager`).
+    Kubernetes(KubernetesLease),
 }
 
 /// The TLS parameters for a lock manager, named as in connectors (`trustStorePath` …), with unmasked passwords.

@@ -115,7 +115,7 @@ pub struct Lag {
 /// The arbiter of a pair.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Arbiter {
-    /// `witness`, `cluster`, `zookeeper`, `etcd` or `file`.
+    /// `witness`, `cluster`, `zookeeper`, `etcd`, `kubernetes` or `file`.
     pub kind: &'static str,
     /// Whether it answered the last request. `None` on a replica, which does not ask it.
     pub is_reachable: Option<bool>,

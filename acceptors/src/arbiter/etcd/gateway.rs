@@ -9,7 +9,7 @@ use hind_ha::policy::Etcd;
 use hind_tls::Pem;
 use serde_json::{Value, json};
 
-use super::transport;
+use crate::connector::http_agent;
 use crate::connector::resolver::Resolver;
 
 /// How long an endpoint may take before the next one is tried.
@@ -73,7 +73,7 @@ enum Login {
 impl Gateway {
     pub fn new(options: &Etcd, pem: Option<&Pem>, resolver: &Resolver) -> Self {
         Self {
-            agent: transport::agent(TIMEOUT, pem, resolver),
+            agent: http_agent::agent(TIMEOUT, pem, resolver),
             resolver: resolver.clone(),
             endpoints: options.endpoints.clone(),
             current: 0,
@@ -147,7 +147,7 @@ impl Gateway {
         match exchange {
             Ok((status, text)) => parse_reply(status, &text),
             Err(error) => {
-                if let Some(server) = transport::server(endpoint) {
+                if let Some(server) = http_agent::server(endpoint) {
                     self.resolver.demote(&server);
                 }
                 Err(error.to_string())

@@ -9,7 +9,6 @@
 //! operator compacts it.
 
 mod gateway;
-mod transport;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +23,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::lock::Request;
+use crate::connector::http_agent;
 use crate::connector::resolver::Resolver;
 use gateway::Gateway;
 
@@ -75,7 +75,7 @@ impl Manager {
     pub fn new(options: &Etcd, pem: Option<&Pem>) -> Self {
         let resolver = Resolver::default();
         let endpoints = options.endpoints.iter();
-        let servers: Vec<_> = endpoints.filter_map(|it| transport::server(it)).collect();
+        let servers: Vec<_> = endpoints.filter_map(|it| http_agent::server(it)).collect();
         for server in &servers {
             resolver.prefetch(server);
         }

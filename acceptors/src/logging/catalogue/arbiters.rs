@@ -5,8 +5,8 @@ subject! {
     "Arbiters";
 
     LOCK_REQUEST_FAILED = HIND5201, Warn,
-        meaning: "A request to ZooKeeper, etcd or the lock folder failed. The lock cannot be taken or renewed until a \
-            retry succeeds. Each cause is logged once a minute.",
+        meaning: "A request to ZooKeeper, etcd, Kubernetes or the lock folder failed. The lock cannot be taken or renewed \
+            until a retry succeeds. Each cause is logged once a minute.",
         action: "Correct the cause that the line names, and see [Arbiters](ha-arbiters.md).";
     VOTE_NOT_STORED = HIND5202, Error,
         meaning: "The broker cannot store its vote on another pair, and no longer votes. It still serves its own clients.",
@@ -20,4 +20,8 @@ subject! {
     WITNESS_ACCEPT_FAILED = HIND5205, Warn,
         meaning: "The witness cannot accept connections. It retries.",
         action: "Raise the limit on open files, or restrict who can reach the witness.";
+    POD_LABEL_FAILED = HIND5206, Warn,
+        meaning: "The label `hind/role` of a pod cannot be set, so the Service may lead clients to the wrong broker. The \
+            broker retries, and logs this once a minute.",
+        action: "Correct the cause that the line names, and see [Kubernetes](kubernetes.md).";
 }

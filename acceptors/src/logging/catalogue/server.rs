@@ -47,4 +47,8 @@ subject! {
         meaning: "The broker cannot open `votes.state`, so it does not vote on the other pairs of its cluster. It serves \
             clients normally.",
         action: "Check that file and the disk, then restart the broker.";
+    NOTIFY_FAILED = HIND1006, Warn,
+        meaning: "A notification to systemd failed, so systemd may stop the process as unresponsive. Only the first failure \
+            is logged.",
+        action: "Check that `NOTIFY_SOCKET` is the path of a socket, and that the unit allows Unix sockets.";
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The HTTP client for etcd: `ureq` with Hind's [`Resolver`] and certificate checks, and without a proxy.
+//! The HTTP client for etcd and Kubernetes: `ureq` with Hind's [`Resolver`] and certificate checks, and without a proxy.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use ureq::{Agent, Error};
 use crate::connector::resolver::Resolver;
 
 /// An agent whose requests take at most `timeout` and never wait for a name lookup.
-pub(super) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {
+pub(crate) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {
     let config = Agent::config_builder()
         .timeout_global(Some(timeout))
         .http_status_as_error(false)
@@ -33,7 +33,7 @@ pub(super) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -
 }
 
 /// The `host:port` of an endpoint's URL.
-pub(super) fn server(endpoint: &str) -> Option<String> {
+pub(crate) fn server(endpoint: &str) -> Option<String> {
     server_of(&endpoint.parse().ok()?)
 }
 

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Locks and registers in Kubernetes Lease objects.
+//!
+//! Every change and renewal replaces the whole object, on the condition that its resource version is still the one that was
+//! read. The API server does not expire a Lease; see [`Expiry`].
+
+mod expiry;
+mod object;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use hind_ha::arbiter::{Answer, Question};
+use hind_model::ha::kubernetes::KubernetesLease;
+use jiff::Timestamp;
+use tokio::sync::Mutex;
+use ureq::http::Method;
+
+use super::lock::Request;
+use crate::kubernetes::{Client, Object, Reply};
+use expiry::Expiry;
+use object::Lease;
+
+/// When to look again at a lock that another broker holds, at the latest.
+const AGAIN: Duration = Duration::from_millis(500);
+/// How often one request reads and writes. A write also fails if only a label of the object has changed.
+const ROUNDS: usize = 3;
+
+/// The client of one Lease.
+pub(super) struct Manager(Arc<Mutex<Session>>);
+
+struct Session {
+    client: Client,
+    name: Option<String>,
+    hostname: String,
+    duration: Duration,
+    expiry: Expiry,
+}
+
+impl Manager {
+    pub fn new(options: &KubernetesLease) -> Self {
+        // A renewal begins after a third of the lease, so a request that times out leaves time for another.
+        let timeout =
+            (options.timeout / 4).clamp(Duration::from_millis(700), Duration::from_secs(3));
+        let system = rustix::system::uname();
+        let hostname = options.hostname.clone().or(std::env::var("HOSTNAME").ok());
+        Self(Arc::new(Mutex::new(Session {
+            client: Client::new(&options.server, options.namespace.as_deref(), timeout),
+            name: options.name.clone(),
+            hostname: hostname.unwrap_or_else(|| system.nodename().to_string_lossy().into_owned()),
+            duration: options.timeout,
+            expiry: Expiry::default(),
+        })))
+    }
+
+    /// After an error, the request may or may not have taken effect.
+    pub async fn ask(&mut self, request: Request) -> Result<Answer, String> {
+        let mut session = Arc::clone(&self.0).lock_owned().await;
+        session.client.resolve().await;
+        let answer = tokio::task::spawn_blocking(move || session.answer(&request)).await;
+        answer.map_err(|error| error.to_string())?
+    }
+}
+
+impl Session {
+    fn answer(&mut self, request: &Request) -> Result<Answer, String> {
+        let name = self.name.as_ref().unwrap_or(&request.name).clone();
+        let object = Object::Lease(&name);
+        for _ in 0..ROUNDS {
+            let mut lease = match self.client.send(Method::GET, object, None)? {
+                Reply::Object(value) => Lease::from(value),
+                Reply::NotFound => Lease::named(&name),
+                Reply::Conflict => continue,
+            };
+            let register = lease.register(&request.name)?;
+            let lock = lease.lock(request.broker, self.duration);
+            let remaining = self.expiry.remaining(lock, Instant::now());
+            let value = match &request.question {
+                Question::Set { expected, value }
+                    if remaining.is_none() && *expected == register =>
+                {
+                    value
+                }
+                _ => {
+                    let leased = remaining.map(|remaining| remaining.min(AGAIN));
+                    return Ok(Answer::Stands { register, leased });
+                }
+            };
+            let keeps = value.holder == request.broker;
+            lease.set_register(&request.name, value);
+            match keeps {
+                true => lease.hold(
+                    &self.hostname,
+                    request.broker,
+                    self.duration,
+                    Timestamp::now(),
+                ),
+                false => lease.release(Timestamp::now()),
+            }
+            if let Reply::Object(_) = self.client.send(Method::PUT, object, Some(lease.value()))? {
+                self.expiry = Expiry::default();
+                // The peer's clock may run 2 % faster than this host's.
+                let trusted = self
+                    .duration
+                    .mul_f64(0.98)
+                    .saturating_sub(Duration::from_millis(50));
+                let trusted = if keeps { trusted } else { Duration::ZERO };
+                return Ok(Answer::Done { trusted });
+            }
+        }
+        Err(format!("the Lease {name} keeps changing"))
+    }
+}
