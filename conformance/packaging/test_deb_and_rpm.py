@@ -97,8 +97,10 @@ def test_a_killed_broker_is_restarted_and_a_stopped_one_is_not(running: Machine)
 
 
 def test_a_further_instance_may_ping_and_discover(machine: Machine) -> None:
-    subprocess.run(["nsenter", "--target", str(machine.init), "--net", "ip", "route", "add", "224.0.0.0/4", "dev", "lo"], check=True)
-    options = "--port-offset 1 --ping 127.0.0.1 --clustered --cluster-user member --cluster-password 'a $ecret'"
+    # The network check ignores loopback addresses.
+    for change in ["address add 192.0.2.1/32 dev lo", "route add 224.0.0.0/4 dev lo"]:
+        subprocess.run(["nsenter", "--target", str(machine.init), "--net", "ip", *change.split()], check=True)
+    options = "--port-offset 1 --ping 192.0.2.1 --clustered --cluster-user member --cluster-password 'a $ecret'"
     machine.run(f"/usr/lib/hind/create-instance second {options}; systemctl start hind@second")
     machine.run('/var/lib/hind-second/bin/artemis check node --up --user admin --password "$(cat /etc/hind-second/initial-password)"')
     wait_until(lambda: received(machine, "Icmp", "InEchoReps") and received(machine, "Udp", "InDatagrams"), 120, "traffic", pause=0.2)

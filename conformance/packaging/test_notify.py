@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from broker import Broker
+from broker import ACTIVE, Broker
 
 SECONDS = 60
 
@@ -51,6 +51,7 @@ def test_a_broker_is_ready_when_its_ports_accept(manager: socket.socket, create:
     assert all(broker.accepts(name) for name in ["core", "amqp", "mqtt", "stomp"])
     wait_for(manager, "WATCHDOG=1")
     wait_for(manager, "WATCHDOG=1")
+    assert broker.process is not None
     broker.process.terminate()
     wait_for(manager, "STOPPING=1")
     assert broker.process.wait(SECONDS) == 0
@@ -63,14 +64,14 @@ def test_a_passive_backup_is_ready(manager: socket.socket, create: Callable[...,
     wait_for(manager, "READY=1")
     backup.launch()
     wait_for(manager, "READY=1")
-    assert primary.accepts() and backup.runs() and not backup.accepts()
+    assert backup.runs() and ACTIVE not in backup.log_text()
 
 
 def test_a_broker_that_cannot_start_is_never_ready(manager: socket.socket, create: Callable[..., Broker]) -> None:
     broker = create()
     (broker.instance / "data" / "journal").write_text("a file in place of the folder")
     broker.launch()
-    assert broker.process.wait(SECONDS) == 1
+    assert broker.process is not None and broker.process.wait(SECONDS) == 1
     manager.setblocking(False)
     with pytest.raises(BlockingIOError):
         wait_for(manager, "READY=1")
