@@ -174,6 +174,7 @@ def lossless_load(site: Site) -> Iterator[Programs]:
     with load(site) as programs:
         yield programs
     ledger: Ledger = programs.ledger.read()
+    print(f"{ledger.acknowledged()} acknowledged, {ledger.twice()} received twice, {len(site.activations())} activations")
     assert ledger.lost() == {}
     assert ledger.late_answers(site.activations()) == []
 
