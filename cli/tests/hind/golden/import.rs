@@ -8,7 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use super::stomp::Stomp;
-use super::{ACTIVE, IN_SYNC, expectations, files, golden, instance, list, read, text};
+use super::{ACTIVE, IN_SYNC, expectations, files_named, golden, instance, list, read, text};
 use crate::program::Place;
 use crate::run::Running;
 
@@ -45,30 +45,24 @@ fn assert_serves_everything(port: u16) {
     assert!(checked > 20, "{checked}");
 }
 
+fn data_files(place: &Place, parts: &[&str]) -> Vec<(PathBuf, Vec<u8>)> {
+    let is_wanted = |name: &str| parts.iter().any(|part| name.contains(part));
+    files_named(&place.path("i/data"), &is_wanted)
+}
+
 fn pages_and_bodies(place: &Place) -> Vec<(PathBuf, Vec<u8>)> {
-    let mut all = files(&place.path("i/data"));
-    all.retain(|(path, _)| {
-        path.extension()
-            .is_some_and(|it| it == "hpg" || it == "hlm")
-    });
-    all
+    let is_wanted = |name: &str| name.ends_with(".hpg") || name.ends_with(".hlm");
+    files_named(&place.path("i/data"), &is_wanted)
 }
 
 /// The files in the data directory that are not Hind's, with their content.
 fn of_artemis(place: &Place) -> Vec<(PathBuf, Vec<u8>)> {
-    let mut all = files(&place.path("i/data"));
-    all.retain(|(path, _)| {
-        let name = path.to_string_lossy();
-        ["activemq-", ".page", ".msg", "address.txt", "server.lock"]
-            .iter()
-            .any(|part| name.contains(part))
-    });
-    all
+    let parts = ["activemq-", ".page", ".msg", "address.txt", "server.lock"];
+    data_files(place, &parts)
 }
 
 fn paths(place: &Place, part: &str) -> Vec<PathBuf> {
-    let all = files(&place.path("i/data")).into_iter();
-    let named = all.filter(|(path, _)| path.to_string_lossy().contains(part));
+    let named = data_files(place, &[part]).into_iter();
     named
         .map(|(path, _)| place.path("i/data").join(path))
         .collect()

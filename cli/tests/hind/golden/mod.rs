@@ -46,14 +46,19 @@ fn expectations(file: &Path) -> Value {
 
 /// Every file below `folder`, by its relative path, with its content.
 fn files(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    files_named(folder, &|_| true)
+}
+
+/// The same for some files. The others are not opened, so a running broker may rename them meanwhile.
+fn files_named(folder: &Path, is_wanted: &dyn Fn(&str) -> bool) -> Vec<(PathBuf, Vec<u8>)> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).expect("a folder") {
         let entry = entry.expect("an entry");
         let name = PathBuf::from(entry.file_name());
         if entry.path().is_dir() {
-            let inside = files(&entry.path()).into_iter();
+            let inside = files_named(&entry.path(), is_wanted).into_iter();
             found.extend(inside.map(|(path, content)| (name.join(path), content)));
-        } else {
+        } else if is_wanted(&name.to_string_lossy()) {
             found.push((name, fs::read(entry.path()).expect("a file")));
         }
     }
