@@ -44,7 +44,10 @@ def judge(site: Site, scenario: str) -> None:
         f"{clients.ledger.acknowledged()} acknowledged, {sum(map(len, lost.values()))} lost, {len(copied)} arrived under a second id, "
         f"{clients.ledger.twice()} delivered again, {len(ended)} clients ended early"
     )
-    assert not (lost or ended), f"lost: {str(lost)[:1000]}; ended early: {ended}"
+    dropped = replacement.dropped_by_artemis(site)
+    if dropped:
+        print(f"Artemis logged that it dropped {dropped}")
+    assert sum(map(len, lost.values())) <= dropped and not ended, f"lost: {str(lost)[:1000]}; ended early: {ended}"
     # In the replacement a consumer moves to another node, and gets its unacknowledged messages there under new ids.
     assert scenario == "replacement" or not copied, f"forwarded twice: {copied[:50]}"
 

@@ -14,6 +14,14 @@ SCALE_DOWN = """<ha-policy><primary-only><scale-down>
     <connectors><connector-ref>node0</connector-ref><connector-ref>node1</connector-ref></connectors>
 </scale-down></primary-only></ha-policy>"""
 BRIDGE_CONNECTED = "AMQ221027"
+# Hind has no such line.
+TARGET_QUEUE_NOT_FOUND = "AMQ222188"
+
+
+def dropped_by_artemis(site: Site) -> int:
+    """An Artemis member that has messages for a node that scales down acknowledges each one for which it finds no queue at the target."""
+    logs = {node.log for node in site.nodes}
+    return sum(log.read_text(encoding="utf-8", errors="replace").count(TARGET_QUEUE_NOT_FOUND) for log in logs)
 
 
 def scales_down(xml: str) -> str:
