@@ -111,10 +111,21 @@ impl Client {
         let failed = |error: &dyn std::fmt::Display| format!("{server}: {error}");
         let request = request.map_err(|error| failed(&error))?;
         let response = self.agent(&server)?.run(request);
-        let mut response = response.map_err(|error| failed(&error))?;
+        let mut response = response.map_err(|error| failed(&self.unanswered(&error)))?;
         let content = response.body_mut().with_config().limit(REPLY_BYTES_MAX);
         let content = content.read_to_vec().map_err(|error| failed(&error))?;
         reply(response.status().as_u16(), &content, resource).map_err(|error| failed(&error))
+    }
+
+    /// Describes the failure, and makes the next request try another address of the server.
+    fn unanswered(&self, error: &ureq::Error) -> String {
+        if let Some(address) = self.address() {
+            self.resolver.demote(&address);
+        }
+        match error {
+            ureq::Error::Timeout(_) => format!("no answer within {:?}", self.timeout),
+            other => other.to_string(),
+        }
     }
 
     fn namespace(&mut self) -> Result<String, String> {

@@ -45,3 +45,46 @@ pub(crate) fn discard_stale_marker(directory: &Path) {
         markers::take(directory, true);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use rustix::process::{Signal, getpid, kill_process};
+    use tokio::runtime::Builder;
+    use tokio::signal::unix::{SignalKind, signal};
+
+    use super::*;
+    use crate::system::signals::Signals;
+
+    #[test]
+    fn a_signal_or_marker_between_two_runs_reaches_the_second() {
+        let _restarts = Restarts::begin();
+        let runtime = || {
+            Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .expect("a runtime")
+        };
+        runtime().block_on(async {
+            drop(Signals::new().expect("handlers"));
+            let mut probe = signal(SignalKind::terminate()).expect("a handler");
+            kill_process(getpid(), Signal::TERM).expect("sent");
+            probe.recv().await;
+        });
+        runtime().block_on(async {
+            let mut signals = Some(Signals::new().expect("handlers"));
+            let next = tokio::time::timeout(Duration::from_secs(60), Signals::next(&mut signals));
+            next.await.expect("the signal of the first run");
+        });
+
+        let folder = tempfile::tempdir().expect("a folder");
+        let marker = folder.path().join("STOP_ME");
+        let survives_a_start = || {
+            std::fs::write(&marker, "").expect("written");
+            discard_stale_marker(folder.path());
+            marker.exists()
+        };
+        assert_eq!([survives_a_start(), survives_a_start()], [false, true]);
+    }
+}

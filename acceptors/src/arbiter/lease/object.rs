@@ -143,7 +143,7 @@ mod tests {
     const A: BrokerId = BrokerId([1; 16]);
     const B: BrokerId = BrokerId([2; 16]);
     const TEN: Duration = Duration::from_secs(10);
-    /// Format level 2, as the API server returns it.
+    /// Format level 2.
     const GOLDEN: &str = include_str!("golden.json");
 
     fn register() -> Register {
