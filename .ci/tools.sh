@@ -30,7 +30,8 @@ cached() {
 install_packages() {
     local entry packages=()
     for entry in etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
-        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go chromium:chromium prometheus:prometheus; do
+        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go chromium:chromium prometheus:prometheus \
+        umoci:umoci skopeo:skopeo jq:jq mmdebstrap:mmdebstrap lintian:lintian dpkg-shlibdeps:dpkg-dev xz:xz-utils; do
         command -v "${entry%:*}" >/dev/null || packages+=("${entry#*:}")
     done
     if ((${#packages[@]} == 0)); then return; fi
@@ -81,11 +82,39 @@ install_java() {
     (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')
 }
 
+conda_packages=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 docker-compose=5)
+
+make_conda_prefix() {
+    micromamba create --yes --quiet --channel conda-forge --prefix "$1/prefix" "${conda_packages[@]}"
+}
+
+# Unoptimised, which builds in a fraction of the time.
+build_packagers() {
+    export CARGO_TARGET_DIR="$1/target" CARGO_PROFILE_DEV_DEBUG=false
+    cargo install --quiet --locked --debug --root "$1" --no-default-features --features lzma cargo-deb@3.8.0
+    cargo install --quiet --locked --debug --root "$1" cargo-generate-rpm@0.21.1
+    rm -rf "$1/target"
+}
+
+install_packaging() {
+    cached packagers "$(declare -f build_packagers)" build_packagers
+    needs micromamba
+    cached kubernetes "${conda_packages[*]}" make_conda_prefix
+}
+
+# packaging_tests ARGUMENT…: pytest, with the tools that build and run the packages.
+packaging_tests() {
+    needs "$python"
+    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest --hind "${hind:?}" \
+        --artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis" "$@"
+}
+
 install_tools() {
     required "install: Debian packages" install_packages
     required "install: Python" install_python
     required "install: Node.js" install_node
     required "install: Java" install_java
+    required "install: packaging tools" install_packaging
 }
 
 # suite SCRIPT ARGUMENT…: runs one Python suite against the program in $hind.

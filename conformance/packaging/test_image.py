@@ -72,6 +72,7 @@ def test_a_message_survives_sigterm_and_a_restart(container: Container, user: st
     container.wait_for(STARTED)
     assert "HTTP Server started at http://0.0.0.0:8161" in container.log
     assert "REST API available" in container.log
+    wait_until(lambda: "Server is now live" in container.log, 60, "the line that Testcontainers for Go waits for")
     assert container.execute("touch", "/tmp/file").returncode != 0
     container.artemis(*SEND)
     assert container.stop() == 0
