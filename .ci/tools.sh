@@ -88,11 +88,12 @@ make_conda_prefix() {
     micromamba create --yes --quiet --channel conda-forge --prefix "$1/prefix" "${conda_packages[@]}"
 }
 
-# Unoptimised, which builds in a fraction of the time.
+# Unoptimised, which builds in a fraction of the time, except for the rpm's checksums.
 build_packagers() {
+    local optimised=("--config=profile.dev.package."{keccak,sha2,sha3}.opt-level=3)
     export CARGO_TARGET_DIR="$1/target" CARGO_PROFILE_DEV_DEBUG=false
     cargo install --quiet --locked --debug --root "$1" --no-default-features --features lzma cargo-deb@3.8.0
-    cargo install --quiet --locked --debug --root "$1" cargo-generate-rpm@0.21.1
+    cargo install --quiet --locked --debug --root "$1" "${optimised[@]}" cargo-generate-rpm@0.21.1
     rm -rf "$1/target"
 }
 
@@ -105,8 +106,8 @@ install_packaging() {
 # packaging_tests ARGUMENT…: pytest, with the tools that build and run the packages.
 packaging_tests() {
     needs "$python"
-    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest --hind "${hind:?}" \
-        --artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis" "$@"
+    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest "$@" --hind="${hind:?}" \
+        --artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
 }
 
 install_tools() {

@@ -172,6 +172,8 @@ def test_a_volume_of_artemis_runs_with_a_read_only_etc_and_can_go_back(container
     with_artemis(container, artemis, SEND)
     launcher = (container.volume / "bin" / "artemis").read_bytes()
     container.read_only[f"{INSTANCE}/etc"] = container.volume / "etc"
+    container.start("upgrade", ".", "--dry-run")
+    assert container.process.wait(SECONDS) == 0, container.log
     container.environment["JAVA_ARGS_APPEND"] = "-Dbrokerconfig.addressConfigurations.o.queueConfigs.appended.routingType=ANYCAST"
     container.start()
     container.wait_for(STARTED)

@@ -2,6 +2,7 @@
 """What the broker sends to systemd's notification socket."""
 
 import socket
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -75,3 +76,14 @@ def test_a_broker_that_cannot_start_is_never_ready(manager: socket.socket, creat
     manager.setblocking(False)
     with pytest.raises(BlockingIOError):
         wait_for(manager, "READY=1")
+
+
+def test_a_witness_is_ready_and_feeds_the_watchdog(manager: socket.socket, hind: Path, tmp_path: Path) -> None:
+    with subprocess.Popen([hind, "witness", "--listen=127.0.0.1:0", f"--data={tmp_path}"]) as witness:
+        try:
+            for line in ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]:
+                wait_for(manager, line)
+        finally:
+            witness.terminate()
+        wait_for(manager, "STOPPING=1")
+    assert witness.returncode == 0

@@ -42,6 +42,14 @@ def test_an_instance_follows_a_linked_home_to_the_next_version(home: Path, tmp_p
     assert str(link) in run(instance / "bin" / "artemis", "version")
 
 
+def test_upgrade_moves_an_instance_to_the_home_that_runs_it(home: Path, tmp_path: Path) -> None:
+    instance, new = tmp_path / "an instance", shutil.copytree(home, tmp_path / "new home")
+    run(home / "bin" / "artemis", "create", instance, "--silent", "--no-autotune")
+    run(new / "bin" / "artemis", "upgrade", instance)
+    shown = run(instance / "bin" / "artemis", "version")
+    assert str(new) in shown and str(home) not in shown
+
+
 def test_the_licence_list_has_linked_crates_only(home: Path) -> None:
     text = (home / "THIRD-PARTY-LICENSES").read_text()
     names = {line.split()[0] for line in text.split("=====")[0].splitlines() if line.endswith("]")}

@@ -78,6 +78,8 @@ pub fn before_start(
         },
     };
     (host.bar)(None);
+    // From here on, a request to stop is left for the broker.
+    drop(runtime);
     if !stopping.load(Ordering::Relaxed) {
         return outcome.map(|()| true);
     }
