@@ -98,7 +98,11 @@ impl Plan {
         let profile = fs::read(&path).map_err(|error| Failure::io("read", &path, &error))?;
         self.profile = PropertiesFile::decode(&profile);
         let mut lines = Vec::new();
-        if let Some(given) = arguments.installation.clone().or_else(|| self.new_home()) {
+        if let Some(given) = arguments
+            .installation
+            .clone()
+            .or_else(|| self.replacing_installation())
+        {
             let path =
                 std::path::absolute(&given).map_err(|it| Failure::io("find", &given, &it))?;
             lines.push(format!("ARTEMIS_HOME={}", shell(&path.to_string_lossy())));
@@ -125,7 +129,7 @@ impl Plan {
     }
 
     /// This program's home, if the profile names that of another Hind, which the launcher would go on running.
-    fn new_home(&self) -> Option<PathBuf> {
+    fn replacing_installation(&self) -> Option<PathBuf> {
         let program = |home: &Path| fs::canonicalize(home.join("bin/hind")).ok();
         let old = program(Path::new(&self.known_variable("ARTEMIS_HOME")?))?;
         let home = crate::instance::installation_directory();
