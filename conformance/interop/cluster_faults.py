@@ -31,7 +31,7 @@ def play(site: Site, options: argparse.Namespace) -> None:
         build_jms(jms)
         ThreePairs(site, hind).play(jms)
     else:
-        replacement.play(site, hind, Path(options.artemis).resolve())
+        replacement.play(site, hind, Path(options.artemis).resolve(), pauses=not options.no_pause)
 
 
 def judge(site: Site, scenario: str) -> None:
@@ -44,10 +44,7 @@ def judge(site: Site, scenario: str) -> None:
         f"{clients.ledger.acknowledged()} acknowledged, {sum(map(len, lost.values()))} lost, {len(copied)} arrived under a second id, "
         f"{clients.ledger.twice()} delivered again, {len(ended)} clients ended early"
     )
-    dropped = replacement.dropped_by_artemis(site)
-    if dropped:
-        print(f"Artemis logged that it dropped {dropped}")
-    assert sum(map(len, lost.values())) <= dropped and not ended, f"lost: {str(lost)[:1000]}; ended early: {ended}"
+    assert not (lost or ended), f"lost: {str(lost)[:1000]}; ended early: {ended}"
     # In the replacement a consumer moves to another node, and gets its unacknowledged messages there under new ids.
     assert scenario == "replacement" or not copied, f"forwarded twice: {copied[:50]}"
 
@@ -57,6 +54,7 @@ def main() -> None:
     parser.add_argument("scenario", choices=["three-pairs", "replacement"])
     parser.add_argument("--artemis", help="bin/artemis of a distribution; replacement needs it")
     parser.add_argument("--no-jms", action="store_true", help="leaves out the Core JMS client")
+    parser.add_argument("--no-pause", action="store_true", help="replacement: keeps sending while an Artemis scales down")
     parser.add_argument("--keep", action="store_true", help="keeps instances, logs and records")
     options = parser.parse_args()
     if options.scenario == "replacement" and not options.artemis:

@@ -1,6 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster of three Artemis brokers is replaced by Hind under load, one node at a time: scale down, swap, start."""
+"""A cluster of three Artemis brokers is replaced by Hind under load, one node at a time: scale down, swap, start.
 
+By default the producers pause while an Artemis stops, because Artemis 2.44 loses messages that one of its members is sending to
+another that scales down (AMQ224143, AMQ222188). The backlog of the held stream still moves.
+"""
+
+import contextlib
 from pathlib import Path
 
 from broker import changes
@@ -14,21 +19,13 @@ SCALE_DOWN = """<ha-policy><primary-only><scale-down>
     <connectors><connector-ref>node0</connector-ref><connector-ref>node1</connector-ref></connectors>
 </scale-down></primary-only></ha-policy>"""
 BRIDGE_CONNECTED = "AMQ221027"
-# Hind has no such line.
-TARGET_QUEUE_NOT_FOUND = "AMQ222188"
-
-
-def dropped_by_artemis(site: Site) -> int:
-    """An Artemis member that has messages for a node that scales down acknowledges each one for which it finds no queue at the target."""
-    logs = {node.log for node in site.nodes}
-    return sum(log.read_text(encoding="utf-8", errors="replace").count(TARGET_QUEUE_NOT_FOUND) for log in logs)
 
 
 def scales_down(xml: str) -> str:
     return xml.replace("<acceptors>", f"{SCALE_DOWN}<acceptors>", 1)
 
 
-def play(site: Site, hind: Path, artemis: Path) -> None:
+def play(site: Site, hind: Path, artemis: Path, pauses: bool) -> None:
     def start(program: Path, name: str) -> Node:
         node = site.create(program, name, MEMBERS, [], changes(scales_down, subscriptions(["mqtt.flow"])))
         node.start()
@@ -53,8 +50,10 @@ def play(site: Site, hind: Path, artemis: Path) -> None:
         Stream("stomp.hold", "stomp", beginning_at(0), beginning_at(1), is_held=True),
     ]
     site.start_clients(streams, [], [])
+    assert site.clients
     for node in nodes:
-        node.terminate()
+        with site.clients.paused() if pauses else contextlib.nullcontext():
+            node.terminate()
         site.served(f"scale-down of Artemis on {node.name}")
         joined(start(hind, node.name))
         site.served(f"start of Hind on {node.name}")
