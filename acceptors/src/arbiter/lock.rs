@@ -77,6 +77,15 @@ impl From<Asked> for Request {
     }
 }
 
+/// The answer to a write that holds the lock for `duration`, or frees it with zero. The clock that ends the lease may run 2 %
+/// faster than this host's.
+pub(super) fn granted(duration: Duration) -> Answer {
+    let trusted = duration
+        .mul_f64(0.98)
+        .saturating_sub(Duration::from_millis(50));
+    Answer::Done { trusted }
+}
+
 /// The client of one lock. It logs why requests fail.
 pub(super) struct Manager {
     backend: Backend,

@@ -22,7 +22,7 @@ use hind_tls::Pem;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use super::lock::Request;
+use super::lock::{Request, granted};
 use crate::connector::http_agent;
 use crate::connector::resolver::Resolver;
 use gateway::Gateway;
@@ -264,10 +264,7 @@ impl Snapshot {
 }
 
 fn done(lease: Option<&Lease>) -> Answer {
-    let ttl = lease.map_or(Duration::ZERO, |lease| lease.ttl);
-    // The server's clock may run 2 % faster than this host's.
-    let trusted = ttl.mul_f64(0.98).saturating_sub(Duration::from_millis(50));
-    Answer::Done { trusted }
+    granted(lease.map_or(Duration::ZERO, |lease| lease.ttl))
 }
 
 fn base64(bytes: impl AsRef<[u8]>) -> String {

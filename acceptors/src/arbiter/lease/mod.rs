@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use tokio::sync::Mutex;
 use ureq::http::Method;
 
-use super::lock::Request;
+use super::lock::{Request, granted};
 use crate::kubernetes::{Client, Object, Reply};
 use expiry::Expiry;
 use object::Lease;
@@ -99,13 +99,7 @@ impl Session {
             }
             if let Reply::Object(_) = self.client.send(Method::PUT, object, Some(lease.value()))? {
                 self.expiry = Expiry::default();
-                // The peer's clock may run 2 % faster than this host's.
-                let trusted = self
-                    .duration
-                    .mul_f64(0.98)
-                    .saturating_sub(Duration::from_millis(50));
-                let trusted = if keeps { trusted } else { Duration::ZERO };
-                return Ok(Answer::Done { trusted });
+                return Ok(granted(if keeps { self.duration } else { Duration::ZERO }));
             }
         }
         Err(format!("the Lease {name} keeps changing"))
