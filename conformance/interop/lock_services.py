@@ -12,15 +12,24 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-from arbiter_tls import Server
+from arbiter_tls import Locked, Server
 from broker import can_bind, free_offset, ports_at, wait_until
 from ha.arbiter import JARS, PARENT
 
 START_SECONDS = 120
+LOCK_SECONDS = 90
 
 
 def free_port() -> int:
     return int(ports_at(free_offset())[0])
+
+
+def await_lock(broker: Locked) -> None:
+    wait_until(lambda: broker.accepts("stomp"), LOCK_SECONDS, "the lock")
+
+
+def await_log(broker: Locked, text: str) -> None:
+    wait_until(lambda: text in broker.log_text(), LOCK_SECONDS, f"the log line {text!r}")
 
 
 def self_signed(home: Path) -> tuple[Path, Path]:

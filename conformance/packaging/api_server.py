@@ -4,14 +4,14 @@
 import json
 import secrets
 import shutil
-import socket
 import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from broker import die_with_parent, reserve, wait_until
+from broker import die_with_parent, wait_until
+from lock_services import free_port
 
 PROGRAMS = ["etcd", "kube-apiserver", "kubectl", "openssl"]
 START_SECONDS = 180
@@ -19,16 +19,6 @@ START_SECONDS = 180
 
 class KubectlFailure(Exception):
     """kubectl ended with an error; the text is its output."""
-
-
-def free_port() -> int:
-    """A loopback port that is free now and that no other suite takes."""
-    while True:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port: int = probe.getsockname()[1]
-        if reserve(port):
-            return port
 
 
 def openssl(folder: Path, *words: str) -> None:

@@ -13,6 +13,7 @@ from conftest import needs
 from arbiter_tls import Locked, locked
 from broker import wait_until
 from ha.arbiter import manager
+from lock_services import await_lock, await_log
 
 SECONDS = 90
 LEASE = "the-lock"
@@ -62,14 +63,6 @@ def namespace(server, hind, tmp_path, monkeypatch):
     monkeypatch.setenv("KUBERNETES_TOKEN_PATH", str(tmp_path / "token"))
     with contextlib.ExitStack() as stack:
         yield Namespace(server, hind, tmp_path / "token", stack)
-
-
-def await_lock(broker):
-    wait_until(lambda: broker.accepts("stomp"), SECONDS, "the lock")
-
-
-def await_log(broker, text):
-    wait_until(lambda: text in broker.log_text(), SECONDS, f"the log line {text!r}")
 
 
 def test_the_lease_is_created_excludes_a_namesake_and_expires_after_a_kill(namespace):

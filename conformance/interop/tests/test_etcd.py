@@ -10,7 +10,7 @@ import pytest
 from arbiter_tls import Locked, locked
 from broker import wait_until
 from ha.arbiter import manager
-from lock_services import EtcdProxy, free_port, run_etcd, self_signed
+from lock_services import EtcdProxy, await_lock, await_log, free_port, run_etcd, self_signed
 
 pytestmark = pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")
 
@@ -27,14 +27,6 @@ def etcd(tmp_path):
 @pytest.fixture
 def compete(start_broker):
     return lambda endpoints, **properties: start_broker(Locked, configure=locked(manager("etcd", endpoints=endpoints, **properties)))
-
-
-def await_lock(broker):
-    wait_until(lambda: broker.accepts("stomp"), SECONDS, "the lock")
-
-
-def await_log(broker, text):
-    wait_until(lambda: text in broker.log_text(), SECONDS, f"the log line {text!r}")
 
 
 def test_renewals_add_no_revision(etcd, compete):

@@ -12,7 +12,7 @@ import pytest
 from arbiter_tls import Locked, locked
 from broker import die_with_parent, wait_until
 from ha.arbiter import PARENT, manager
-from lock_services import free_port, run_zookeeper, self_signed
+from lock_services import await_lock, await_log, free_port, run_zookeeper, self_signed
 
 CACHE = Path(os.environ.get("HIND_CI_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "hind-ci")
 LIBRARIES = next(CACHE.glob("artemis/*/lib"), None)
@@ -54,14 +54,6 @@ def artemis(server):
 @pytest.fixture
 def compete(start_broker):
     return lambda kind=ZOOKEEPER, **properties: start_broker(Locked, configure=locked(manager(kind, **properties)))
-
-
-def await_lock(broker):
-    wait_until(lambda: broker.accepts("stomp"), SECONDS, "the lock")
-
-
-def await_log(broker, text):
-    wait_until(lambda: text in broker.log_text(), SECONDS, f"the log line {text!r}")
 
 
 def assert_stays(broker, holds):
