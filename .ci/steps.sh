@@ -16,6 +16,11 @@ failure_excerpt() {
         ++shown <= 30 { print substr($0, 1, 240) }' "$2"
 }
 
+# failure_line NAME LOG: the step and the last line of its output, which for a Python suite is the exception.
+failure_line() {
+    printf 'failed step "%s": %s\n' "$1" "$(grep . "$2" | tail -n 1 | cut -c 1-240)"
+}
+
 # required NAME COMMAND…: runs one step and prints its output in one piece. The other steps go on after a failure.
 # A step that cannot run prints a line that starts with "skipped: "; under CI=true that fails it.
 required() {
@@ -40,7 +45,10 @@ required() {
         printf '\n=== %s\n' "$name"
         cat "$log"
         printf -- '--- %s: %s in %d s (exit status %d)\n' "$name" "$result" "$seconds" "$status"
-        if [[ $result == FAILED ]]; then failure_excerpt "$name" "$log" >>"$scratch/failures"; fi
+        if [[ $result == FAILED ]]; then
+            failure_excerpt "$name" "$log" >>"$scratch/failures"
+            failure_line "$name" "$log" >>"$scratch/failure-lines"
+        fi
         echo "$result $seconds $((user + system)) $name" >&9
     } 9>>"$results"
 }
@@ -85,6 +93,8 @@ summary() {
     sort -k2,2rn "$results"
     if [[ -f $scratch/failures ]]; then cat "$scratch/failures"; fi
     printf '\n=== %d s in all\n' "$SECONDS"
+    # Last, because a CI service may show only the end of the output.
+    if [[ -f $scratch/failure-lines ]]; then cat "$scratch/failure-lines"; fi
     awk '{ count[$1]++ }
         END {
             printf "steps: %d passed, %d failed, %d skipped\n", count["passed"], count["FAILED"], count["skipped"]
