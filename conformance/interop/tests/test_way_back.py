@@ -88,7 +88,9 @@ def test_every_message_of_artemis_comes_back_through_hinds_export(hind, artemis)
         instance.run("artemis", None)
         url = f"tcp://{instance.host}:{instance.port('core')}"
         java = [word for word in instance.java() if "ArchiveClassesAtExit" not in word]
-        run(instance, *java, "data", "imp", "--input", export, "--url", url, "--user", USER, "--password", PASSWORD)
+        # At a commit Artemis releases the paged messages before it queues others of the transaction, so they can overtake those.
+        run(instance, *java, "data", "imp", "--input", export, "--commit-interval", "1",
+            "--url", url, "--user", USER, "--password", PASSWORD)
         found = drain(instance, jars)
 
     messages = [cell for cell in expected if cell.startswith("message ")]
