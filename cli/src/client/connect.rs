@@ -7,6 +7,7 @@ use crate::instance::configuration;
 use crate::instance::{self, Instance};
 use crate::{print_line, terminal};
 use std::io::IsTerminal;
+use std::net::Ipv6Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -97,6 +98,14 @@ pub struct Broker {
 }
 
 impl Arguments {
+    /// Replaces `--url`.
+    pub(crate) fn set_host(&mut self, host: &str, port: u16) {
+        self.url = Some(match host.parse::<Ipv6Addr>() {
+            Ok(address) => format!("tcp://[{address}]:{port}"),
+            Err(_) => format!("tcp://{host}:{port}"),
+        });
+    }
+
     /// The broker that the options name. Prints its URL as the `artemis` command does, unless `quiet`.
     ///
     /// # Errors

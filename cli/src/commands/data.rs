@@ -16,10 +16,9 @@ use crate::failure::{Failure, Outcome};
 use crate::json;
 use crate::{print_line, terminal};
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-/// How many messages make a transaction.
-const COMMIT_INTERVAL: u64 = 1000;
 /// How HornetQ and Artemis 1.x named the addresses of queues and topics.
 const PREFIXES: [&str; 2] = ["jms.queue.", "jms.topic."];
 /// The queues in which Artemis keeps MQTT sessions and retained messages. Hind refuses these names.
@@ -50,6 +49,18 @@ pub struct ImportArguments {
     /// Send the messages in the order of their ids; all of them are held in memory.
     #[arg(long)]
     sort: bool,
+    /// Commit after this many messages.
+    #[arg(long, default_value = "1000")]
+    commit_interval: NonZeroU64,
+    /// Send all messages in one transaction, so that a failed import leaves none of them.
+    #[arg(long)]
+    transaction: bool,
+    /// The older way to name the broker. As in Artemis, it overrides --url.
+    #[arg(long, hide = true)]
+    host: Option<String>,
+    /// The port on --host.
+    #[arg(long, hide = true, default_value_t = 61616)]
+    port: u16,
     /// Print a summary as one JSON object, and nothing else.
     #[arg(long)]
     json: bool,
@@ -62,6 +73,8 @@ struct Importer {
     session: Session,
     ids: Ids,
     legacy_prefixes: bool,
+    /// `None`: commit only at the end.
+    commit_interval: Option<NonZeroU64>,
     /// Where each queue of the file is now: its address, and whether that is a topic.
     queues: BTreeMap<String, Destination>,
     producers: BTreeMap<String, Producer>,
@@ -80,14 +93,16 @@ pub fn data(command: &Command) -> Outcome {
 
 fn import(arguments: &ImportArguments) -> Outcome {
     let mut file = Import::open(&arguments.input)?;
-    let session = arguments
-        .connect
-        .broker(arguments.json)?
-        .open(Mode::Transacted)?;
+    let mut connect = arguments.connect.clone();
+    if let Some(host) = &arguments.host {
+        connect.set_host(host, arguments.port);
+    }
+    let session = connect.broker(arguments.json)?.open(Mode::Transacted)?;
     let mut importer = Importer {
         session,
         ids: Ids::new(),
         legacy_prefixes: arguments.legacy_prefixes,
+        commit_interval: (!arguments.transaction).then_some(arguments.commit_interval),
         queues: BTreeMap::new(),
         producers: BTreeMap::new(),
         sent: 0,
@@ -187,7 +202,7 @@ impl Importer {
             self.send_to(&to.name, message)?;
         }
         self.sent += 1;
-        if self.sent.is_multiple_of(COMMIT_INTERVAL) {
+        if self.commit_interval.is_some_and(|it| self.sent % it == 0) {
             self.session.commit()?;
         }
         Ok(())

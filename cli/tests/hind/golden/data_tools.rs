@@ -217,6 +217,41 @@ fn hind_imports_its_own_export() {
 }
 
 #[test]
+fn a_failed_import_leaves_the_messages_that_it_had_committed() {
+    let from = single();
+    let xml = data(&from, &["exp"]).out;
+    let (fourth, _) = xml.match_indices("<message ").nth(3).expect("four");
+    fs::write(from.path("cut.xml"), &xml[..fourth + "<message ".len()]).expect("written");
+    let file = from.path("cut.xml").display().to_string();
+    let first_three = queues(&format!("{}</messages></activemq-journal>", &xml[..fourth]));
+    let count = |queues: BTreeMap<String, Vec<Exported>>| queues.into_values().flatten().count();
+    let copies = count(first_three);
+    for (options, expected) in [
+        (&[][..], 0),
+        (&["--commit-interval", "1"], copies),
+        (&["--commit-interval", "1", "--transaction"], 0),
+    ] {
+        let to = empty();
+        let mut broker = Running::start(&to, &[]);
+        let port = broker.port.to_string();
+        let words = [
+            "imp",
+            "--input",
+            &file,
+            "--host",
+            "127.0.0.1",
+            "--port",
+            &port,
+        ];
+        let error = refusal(&to, &[&words, options].concat());
+        assert!(error.contains("cut.xml"), "{error}");
+        broker.kill();
+        let imported = count(queues(&data(&to, &["exp"]).out));
+        assert_eq!(imported, expected, "{options:?}");
+    }
+}
+
+#[test]
 fn control_characters_reach_neither_the_xml_nor_the_terminal() {
     let place = empty();
     let mut broker = Running::start(&place, &[]);
