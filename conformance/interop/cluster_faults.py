@@ -31,7 +31,7 @@ def play(site: Site, options: argparse.Namespace) -> None:
         build_jms(jms)
         ThreePairs(site, hind).play(jms)
     else:
-        replacement.play(site, hind, Path(options.artemis).resolve(), pauses=not options.no_pause)
+        replacement.play(site, hind, Path(options.artemis).resolve(), drains=not options.no_drain)
 
 
 def judge(site: Site, scenario: str) -> None:
@@ -54,7 +54,7 @@ def main() -> None:
     parser.add_argument("scenario", choices=["three-pairs", "replacement"])
     parser.add_argument("--artemis", help="bin/artemis of a distribution; replacement needs it")
     parser.add_argument("--no-jms", action="store_true", help="leaves out the Core JMS client")
-    parser.add_argument("--no-pause", action="store_true", help="replacement: keeps sending while an Artemis scales down")
+    parser.add_argument("--no-drain", action="store_true", help="replacement: scales an Artemis down with its clients connected")
     parser.add_argument("--keep", action="store_true", help="keeps instances, logs and records")
     options = parser.parse_args()
     if options.scenario == "replacement" and not options.artemis:

@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """The client programs of a cluster's run, and what their records show."""
 
-import contextlib
 import json
 import sys
 import time
 from collections import defaultdict
-from collections.abc import Iterator
 from pathlib import Path
 
 from broker import wait_until
-from clustering.load import Stream, pause_folder
+from clustering.load import Stream
 from ha.network import Network
 from ha.programs import Programs
 
@@ -51,23 +49,6 @@ class Clients:
         except AssertionError:
             raise AssertionError(f"no messages arrived within {SERVED_SECONDS} s on {', '.join(waiting())}") from None
         return time.monotonic() - since
-
-    @contextlib.contextmanager
-    def paused(self) -> Iterator[None]:
-        """The producers stay connected and send nothing, and only held streams have messages in the cluster."""
-        folder = pause_folder(self.programs.records(LOAD))
-        folder.mkdir()
-        wait_until(lambda: all((folder / stream.name).exists() for stream in self.streams), SERVED_SECONDS, "the pause", pause=0.1)
-        flowing = [stream.name for stream in self.streams if not stream.is_held]
-
-        def is_drained() -> bool:
-            self.ledger.read()
-            return all((name, number) in self.ledger.got for name in flowing for number in self.ledger.acked[name])
-
-        wait_until(is_drained, SERVED_SECONDS, "the arrival of every acknowledged message", pause=0.1)
-        yield
-        # Not deleted, because the producers are creating files in it.
-        folder.rename(folder.with_suffix(f".pause-{time.monotonic_ns()}"))
 
     def finish(self) -> None:
         self.programs.finish()

@@ -3,17 +3,14 @@
 
 It prints "ready" when a probe has crossed the cluster on each stream. On a line of standard input the producers stop,
 everything is consumed, and the program ends. The last field of a `got` record is the broker's id of the message.
-While the folder `pause_folder(RECORDS)` exists, the producers send nothing, and each confirms that by a file in it.
 """
 
-import contextlib
 import itertools
 import json
 import sys
 import threading
 import time
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from ha.amqp_link import AmqpLink
@@ -43,10 +40,6 @@ def subscription(topic: str) -> str:
     return f"{topic}.subscription"
 
 
-def pause_folder(records: Path) -> Path:
-    return records.with_suffix(".pause")
-
-
 class Consumer(StompLink):
     """Delivers each body together with the broker's id of its message."""
 
@@ -69,8 +62,8 @@ class Consumer(StompLink):
 
 
 class Load:
-    def __init__(self, records: Records, pause: Path) -> None:
-        self.records, self.pause = records, pause
+    def __init__(self, records: Records) -> None:
+        self.records = records
         self.produced, self.consumed = threading.Event(), threading.Event()
 
     def route(self, stream: Stream) -> Route:
@@ -78,18 +71,10 @@ class Load:
             return Route(AmqpLink, [",".join(stream.producer_hosts)], self.produced)
         return Route(MqttLink if stream.protocol == "mqtt" else StompLink, stream.producer_hosts, self.produced)
 
-    def is_paused(self, stream: Stream) -> bool:
-        with contextlib.suppress(FileNotFoundError):
-            (self.pause / stream.name).touch()
-            return True
-        return False
-
     def produce(self, stream: Stream, crossed: threading.Event) -> None:
         """Sends probes until one has arrived, then numbered messages. A send that was not answered is not repeated."""
         route, link, numbers = self.route(stream), None, itertools.count()
         while not self.produced.wait(1 / stream.rate):
-            if self.is_paused(stream):
-                continue
             link = link or route.connect(stream.name)
             if link is None:
                 return
@@ -127,7 +112,7 @@ def start(work: Callable[[Stream, threading.Event], None], stream: Stream, cross
 
 
 def main() -> None:
-    load = Load(Records(sys.argv[1]), pause_folder(Path(sys.argv[1])))
+    load = Load(Records(sys.argv[1]))
     streams = [(Stream(*fields), threading.Event()) for fields in json.loads(sys.argv[2])]
     for stream, crossed in streams:
         if stream.is_held:

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster of three Artemis brokers is replaced by Hind under load, one node at a time: scale down, swap, start.
+"""A cluster of three Artemis brokers is replaced by Hind under load, one node at a time: drain, scale down, swap, start.
 
-By default the producers pause while an Artemis stops, because Artemis 2.44 loses messages that one of its members is sending to
-another that scales down (AMQ224143, AMQ222188). The backlog of the held stream still moves.
+The producers never pause. The drain moves a node's clients to the other nodes first, because Artemis 2.44 loses messages that one of its
+members is sending to another that scales down (AMQ224143, AMQ222188). The scale-down moves the backlog of the held stream.
 """
 
-import contextlib
 from pathlib import Path
 
 from broker import changes
+from clustering.drain import drain
 from clustering.load import Stream
 from clustering.site import Site, subscriptions
 from ha.network import CLUSTER_HOSTS, address
@@ -18,14 +18,17 @@ MEMBERS = CLUSTER_HOSTS[::2]
 SCALE_DOWN = """<ha-policy><primary-only><scale-down>
     <connectors><connector-ref>node0</connector-ref><connector-ref>node1</connector-ref></connectors>
 </scale-down></primary-only></ha-policy>"""
-BRIDGE_CONNECTED = "AMQ221027"
+BRIDGE_CONNECTED, SCALED_DOWN = "AMQ221027", "AMQ221078"
+# If Artemis 2.44 connects to its target before it has the target's topology entry, it ends there and keeps its messages.
+TARGET_NOT_IN_TOPOLOGY = "at org.apache.activemq.artemis.core.server.impl.PrimaryOnlyActivation.freezeConnections"
+ATTEMPTS = 3
 
 
 def scales_down(xml: str) -> str:
     return xml.replace("<acceptors>", f"{SCALE_DOWN}<acceptors>", 1)
 
 
-def play(site: Site, hind: Path, artemis: Path, pauses: bool) -> None:
+def play(site: Site, hind: Path, artemis: Path, drains: bool) -> None:
     def start(program: Path, name: str) -> Node:
         node = site.create(program, name, MEMBERS, [], changes(scales_down, subscriptions(["mqtt.flow"])))
         node.start()
@@ -34,6 +37,20 @@ def play(site: Site, hind: Path, artemis: Path, pauses: bool) -> None:
     def joined(node: Node) -> None:
         node.wait_for(ACTIVE)
         site.wait(lambda: sum(at > node.started for at in node.moments(BRIDGE_CONNECTED)) >= 2, f"{node.name} has two cluster bridges")
+
+    def scale_down(node: Node) -> None:
+        """As the manual says: the data may go only after the node has logged its scale-down."""
+        for _ in range(ATTEMPTS):
+            if drains:
+                drain(site, hind, node)
+            node.terminate()
+            if node.says(SCALED_DOWN):
+                return
+            assert node.says(TARGET_NOT_IN_TOPOLOGY), f"{node.name} stopped without a scale-down"
+            print(f"    Artemis on {node.name} failed before its scale-down, and starts again")
+            node.start()
+            joined(node)
+        raise AssertionError(f"{node.name} did not scale down in {ATTEMPTS} attempts")
 
     def beginning_at(first: int) -> list[str]:
         return [address(name) for name in MEMBERS[first:] + MEMBERS[:first]]
@@ -50,10 +67,8 @@ def play(site: Site, hind: Path, artemis: Path, pauses: bool) -> None:
         Stream("stomp.hold", "stomp", beginning_at(0), beginning_at(1), is_held=True),
     ]
     site.start_clients(streams, [], [])
-    assert site.clients
     for node in nodes:
-        with site.clients.paused() if pauses else contextlib.nullcontext():
-            node.terminate()
+        scale_down(node)
         site.served(f"scale-down of Artemis on {node.name}")
         joined(start(hind, node.name))
         site.served(f"start of Hind on {node.name}")

@@ -15,11 +15,11 @@ logging.disable(logging.ERROR)
 class StompLink(Link):
     SENT = {"destination-type": "ANYCAST", "persistent": "true"}
 
-    def __init__(self, host, stream, heart_beats=True):
-        super().__init__(host, PORT)
+    def __init__(self, host, stream, heart_beats=True, port=PORT):
+        super().__init__(host, port)
         beat = HEART_BEAT_SECONDS * 1000 if heart_beats else 0
         self.numbers = 0
-        self.connection = stomp.StompConnection12([(host, PORT)], reconnect_attempts_max=1, heartbeats=(beat, beat))
+        self.connection = stomp.StompConnection12([(host, port)], reconnect_attempts_max=1, heartbeats=(beat, beat))
         self.connection.set_listener(stream, Inbox(self))
         try:
             self.connection.connect("a", "a", wait=False)
