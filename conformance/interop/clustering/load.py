@@ -43,16 +43,16 @@ def subscription(topic: str) -> str:
 class Consumer(StompLink):
     """Delivers each body together with the broker's id of its message."""
 
-    def __init__(self, host: str, stream: str) -> None:
-        super().__init__(host, stream)
+    def __init__(self, host: str, stream: str, on_message: Callable[[str, str], None]) -> None:
+        super().__init__(host, stream, on_message=on_message)
         inbox = self.connection.get_listener(stream)
         acknowledge = inbox.on_message
 
-        def on_message(frame: Any) -> None:
+        def with_id(frame: Any) -> None:
             frame.body = f"{frame.headers['message-id']} {frame.body[:100]}"
             acknowledge(frame)
 
-        inbox.on_message = on_message
+        inbox.on_message = with_id
 
     def open(self, stream: Stream) -> None:
         is_topic = stream.protocol == "mqtt"
@@ -88,21 +88,21 @@ class Load:
                 self.records.answered(stream.name, number, sent_at, link.host)
 
     def consume(self, stream: Stream, crossed: threading.Event) -> None:
+        def record(_host: str, received: str) -> None:
+            message_id, name, number, _ = received.split(" ", 3)
+            crossed.set()
+            if int(number) != PROBE:
+                self.records.got(name, int(number), message_id)
+
         route, link = Route(Consumer, stream.consumer_hosts, self.consumed), None
         while not self.consumed.is_set():
             try:
                 if link is None:
-                    link = route.connect(stream.name)
+                    link = route.connect(stream.name, on_message=record)
                     link.open(stream)
-                received = link.receive(0.5)
+                link.wait_for_end(0.5)
             except Broken:
                 link = link and link.left()
-                continue
-            if received is not None:
-                message_id, name, number, _ = received.split(" ", 3)
-                crossed.set()
-                if int(number) != PROBE:
-                    self.records.got(name, int(number), message_id)
 
 
 def start(work: Callable[[Stream, threading.Event], None], stream: Stream, crossed: threading.Event) -> threading.Thread:

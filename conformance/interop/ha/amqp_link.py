@@ -21,8 +21,8 @@ LOST = "lost"  # instead of a message's number: it may have arrived or not
 class AmqpLink(Link):
     """One connection for as long as the program runs. If proton gives it up, the program ends with status 3."""
 
-    def __init__(self, hosts, _stream):
-        super().__init__("?")
+    def __init__(self, hosts, _stream, on_message=None):
+        super().__init__("?", on_message=on_message)
         self.numbers = 0
         self.injector = EventInjector()
         container = Container(Dialogue(self, hosts.split(",")))
@@ -114,7 +114,7 @@ class Dialogue(MessagingHandler):
         self.container.create_receiver(self.connection, event.subject[0], options=Capability("queue"))
 
     def on_message(self, event):
-        self.link.messages.put(event.message.body)
+        self.link.on_message(self.link.host, event.message.body)
 
     def on_connection_error(self, event):
         give_up(event.connection)

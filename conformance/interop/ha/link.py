@@ -3,6 +3,7 @@
 
 import queue
 import socket
+import threading
 
 CONNECT_SECONDS = 3
 ANSWER_SECONDS = 30  # as long as a Core client waits
@@ -14,15 +15,18 @@ class Broken(Exception):
 
 
 class Link:
-    """What the protocols share: the library's threads put what arrives into queues, `None` being the connection's end.
+    """What the protocols share: the library's threads put answers into a queue, `None` being the connection's end.
+
+    They call `on_message(host, body)` before they acknowledge a message. Messages can arrive before the answer to a connect or
+    subscribe, and in a queue they would be lost with a link that breaks then.
 
     A protocol adds `send(stream, body)`, which returns when the broker has taken responsibility, `subscribe(stream)`, and `close()`.
     """
 
-    def __init__(self, host, port=None):
+    def __init__(self, host, port=None, on_message=None):
         """Without a port the library finds a broker that serves by itself."""
-        self.host = host
-        self.answers, self.messages = queue.Queue(), queue.Queue()
+        self.host, self.on_message = host, on_message
+        self.answers, self.has_ended = queue.Queue(), threading.Event()
         if port is None:
             return
         # The libraries pause after a refusal; whoever has two addresses does not want to.
@@ -37,26 +41,20 @@ class Link:
 
     def ended(self):
         self.answers.put(None)
-        self.messages.put(None)
+        self.has_ended.set()
 
     def answer(self, seconds=ANSWER_SECONDS):
         """The next answer to something that was asked."""
-        return taken(self.answers, seconds, "an answer")
-
-    def receive(self, seconds):
-        """The next message's body, or None if none comes in this time."""
         try:
-            return taken(self.messages, seconds, "a message")
-        except TimeoutError:
-            return None
+            one = self.answers.get(timeout=seconds)
+        except queue.Empty as silence:
+            raise TimeoutError(f"an answer did not come within {seconds} s") from silence
+        if one is None:
+            self.answers.put(None)
+            raise Broken("the connection ended")
+        return one
 
-
-def taken(arrived, seconds, what):
-    try:
-        one = arrived.get(timeout=seconds)
-    except queue.Empty as silence:
-        raise TimeoutError(f"{what} did not come within {seconds} s") from silence
-    if one is None:
-        arrived.put(None)
-        raise Broken("the connection ended")
-    return one
+    def wait_for_end(self, seconds):
+        """Raises `Broken` if the connection ends within this time."""
+        if self.has_ended.wait(seconds):
+            raise Broken("the connection ended")

@@ -64,21 +64,21 @@ def produce(route, stream, records, rate):
 
 
 def consume(route, stream, records, options):
+    def record(host, body):
+        named, number, _ = body.split(" ", 2)
+        records.got(named, int(number), host)
+
     link = None
     while not route.stop.is_set():
         try:
             if link is None:
-                link = route.connect(stream, **options)
+                link = route.connect(stream, on_message=record, **options)
                 if link is None:
                     return
                 link.subscribe(stream)
-            body = link.receive(0.5)
+            link.wait_for_end(0.5)
         except Broken:
             link = link.left()
-            continue
-        if body is not None:
-            named, number, _ = body.split(" ", 2)
-            records.got(named, int(number), link.host)
 
 
 def protocol(name, hosts):

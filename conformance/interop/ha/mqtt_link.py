@@ -13,8 +13,8 @@ PORT = 1883
 class MqttLink(Link):
     """A subscriber's session is named by its stream and outlives the connection; a publisher's is new each time."""
 
-    def __init__(self, host, stream, session=False):
-        super().__init__(host, PORT)
+    def __init__(self, host, stream, session=False, on_message=None):
+        super().__init__(host, PORT, on_message)
         self.client = Client(CallbackAPIVersion.VERSION2, stream if session else f"{stream}-{uuid.uuid4().hex[:8]}",
                              clean_session=not session, reconnect_on_failure=False)
         self.client.username_pw_set("a", "a")
@@ -22,7 +22,7 @@ class MqttLink(Link):
         self.client.on_connect = lambda _c, _u, _flags, reason, _p: self.ended() if reason.is_failure else self.answers.put("connected")
         self.client.on_publish = lambda _c, _u, number, _reason, _p: self.answers.put(number)
         self.client.on_subscribe = lambda _c, _u, number, _reasons, _p: self.answers.put(number)
-        self.client.on_message = lambda _c, _u, message: self.messages.put(message.payload.decode())
+        self.client.on_message = lambda _c, _u, message: self.on_message(host, message.payload.decode())
         self.client.on_disconnect = lambda *_: self.ended()
         try:
             self.client.connect(host, PORT, keepalive=HEART_BEAT_SECONDS)

@@ -15,8 +15,8 @@ logging.disable(logging.ERROR)
 class StompLink(Link):
     SENT = {"destination-type": "ANYCAST", "persistent": "true"}
 
-    def __init__(self, host, stream, heart_beats=True, port=PORT):
-        super().__init__(host, port)
+    def __init__(self, host, stream, heart_beats=True, port=PORT, on_message=None):
+        super().__init__(host, port, on_message)
         beat = HEART_BEAT_SECONDS * 1000 if heart_beats else 0
         self.numbers = 0
         self.connection = stomp.StompConnection12([(host, port)], reconnect_attempts_max=1, heartbeats=(beat, beat))
@@ -73,7 +73,7 @@ class Inbox(stomp.ConnectionListener):
         self.link.answers.put(frame.headers["receipt-id"])
 
     def on_message(self, frame):
-        self.link.messages.put(frame.body)
+        self.link.on_message(self.link.host, frame.body)
         try:
             self.link.connection.ack(frame.headers["ack"])
         except (stomp.exception.StompException, OSError):
