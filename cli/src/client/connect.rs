@@ -6,8 +6,8 @@ use crate::failure::Failure;
 use crate::instance::configuration;
 use crate::instance::{self, Instance};
 use crate::{print_line, terminal};
+use hind_model::topology;
 use std::io::IsTerminal;
-use std::net::Ipv6Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
@@ -100,10 +100,8 @@ pub struct Broker {
 impl Arguments {
     /// Replaces `--url`.
     pub(crate) fn set_host(&mut self, host: &str, port: u16) {
-        self.url = Some(match host.parse::<Ipv6Addr>() {
-            Ok(address) => format!("tcp://[{address}]:{port}"),
-            Err(_) => format!("tcp://{host}:{port}"),
-        });
+        let address = topology::address(host.trim_matches(['[', ']']), port);
+        self.url = Some(format!("tcp://{address}"));
     }
 
     /// The broker that the options name. Prints its URL as the `artemis` command does, unless `quiet`.
