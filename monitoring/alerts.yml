@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Prometheus alert rules for Hind. docs/monitoring.md explains the metrics; adjust the thresholds to your load.
+# Prometheus alert rules for Hind. docs/guides/monitoring.md explains the metrics; adjust the thresholds to your load.
 groups:
   - name: hind-broker
     rules:

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! [`broker::Broker`] puts them together and may be embedded. The top-level modules form a strict order, which
-//! docs/architecture.md lists: each imports only from those below it.
+//! docs/internals/architecture.md lists: each imports only from those below it.
 #![deny(unsafe_code)]
 
 pub mod acceptor;

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The conversation that docs/clients.md types by hand: line by line, as a terminal sends it.
+"""The conversation that docs/getting-started/clients.md types by hand: line by line, as a terminal sends it.
 
 CONNECT, SUBSCRIBE, SEND with a receipt, MESSAGE, ACK — with `\\n` as nc sends it and `\\r\\n` as telnet does,
 with blank lines before a frame, and with `^@` on a line of its own. Then that page's own lines, as they stand there.
@@ -14,7 +14,7 @@ from pathlib import Path
 from broker import Broker, arguments, limit_time
 from raw_stomp import RawStomp
 
-README = Path(__file__).resolve().parents[2] / "docs" / "clients.md"
+README = Path(__file__).resolve().parents[2] / "docs/getting-started/clients.md"
 CONNECT = ["CONNECT", "accept-version:1.2", "host:localhost", "", "^@"]
 SUBSCRIBE = ["SUBSCRIBE", "id:0", "destination:{queue}", "subscription-type:ANYCAST", "ack:client-individual", "receipt:subscribed", "", "^@"]
 SEND = ["SEND", "destination:{queue}", "destination-type:ANYCAST", "persistent:true", "receipt:sent", "", "hello", "^@"]
@@ -80,7 +80,7 @@ def readme_blocks():
             block = []
         if len(blocks) == 2:
             return [(block if block[-1] else block[:-1]) for block in blocks]
-    raise AssertionError("docs/clients.md has no typed conversation of two blocks")
+    raise AssertionError("docs/getting-started/clients.md has no typed conversation of two blocks")
 
 
 def as_in_the_readme(port, end_of_line):

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Compares Hind's answers with Artemis's recorded ones, and fails on any difference that docs/differences.md does not list."""
+"""Compares Hind's answers with Artemis's recorded ones, and fails on any difference that docs/reference/differences.md does not list."""
 
 import json
 import sys
@@ -13,7 +13,7 @@ from differential import management, messages, openwire, recording
 from differential.part import Answer, Observed, Part, Run, matches
 
 PARTS = [messages.PART, management.PART, openwire.PART]
-PAGE = Path(__file__).parents[2] / "docs" / "differences.md"
+PAGE = Path(__file__).parents[2] / "docs/reference/differences.md"
 ARTEMIS_FLAGS = ["--no-autotune", "--no-web", "--nio", "--no-fsync", "--java-memory", "1G"]
 
 

@@ -33,7 +33,7 @@ def await_log(broker: Locked, text: str) -> None:
 
 
 def self_signed(home: Path) -> tuple[Path, Path]:
-    """A certificate (CA:TRUE) and its key, made with OpenSSL as docs/security.md says."""
+    """A certificate (CA:TRUE) and its key, made with OpenSSL as docs/guides/security.md says."""
     certificate, key = home / "server.pem", home / "key.pem"
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=server.test", "-addext",
                     "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate], check=True, capture_output=True)

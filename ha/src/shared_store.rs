@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers over one disk: the holder of the store's lock serves (`docs/ha-protocol.md`, §5, "Shared store").
+//! Two brokers over one disk: the holder of the store's lock serves (`docs/internals/ha-protocol.md`, §5, "Shared store").
 //!
 //! ```text
 //! AwaitingLock ─ locked, and not reserved ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ restarts

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log lines about damaged, lost and restored data. `docs/recovery.md` explains them.
+//! The log lines about damaged, lost and restored data. `docs/guides/recovery.md` explains them.
 
 use hind_ha::integrity::Integrity;
 

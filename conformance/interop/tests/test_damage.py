@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Random single faults in a stopped broker's data directory: a flipped bit, a truncated or a deleted file. See docs/recovery.md."""
+"""Random single faults in a stopped broker's data directory: a flipped bit, a truncated or a deleted file. See docs/guides/recovery.md."""
 
 import random
 import re

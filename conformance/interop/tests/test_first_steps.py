@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The examples of the README and of docs/clients.md work as typed, against the instance that `hind` makes without arguments."""
+"""The examples of the README and of docs/getting-started/clients.md work as typed, against the instance that `hind` makes without arguments."""
 
 import json
 import os
@@ -119,7 +119,7 @@ def test_a_connect_frame_may_take_longer_than_the_usual_handshake_timeout():
 
 @pytest.mark.usefixtures("default_instance")
 def test_the_stomp_example_sends_its_message(typed):
-    typed(examples("docs/clients.md", "## STOMP", "python"), (sys.executable, "-c"))
+    typed(examples("docs/getting-started/clients.md", "## STOMP", "python"), (sys.executable, "-c"))
     with RawStomp(DEFAULT_PORTS["stomp"]) as client:
         client.connect()
         client.send("SUBSCRIBE\nid:1\ndestination:orders\nsubscription-type:ANYCAST\n\n\0")
@@ -128,10 +128,10 @@ def test_the_stomp_example_sends_its_message(typed):
 
 @pytest.mark.usefixtures("default_instance")
 def test_the_amqp_example_prints_its_message(typed):
-    assert typed(examples("docs/clients.md", "## AMQP", "python"), (sys.executable, "-c")) == "Hello\n"
+    assert typed(examples("docs/getting-started/clients.md", "## AMQP", "python"), (sys.executable, "-c")) == "Hello\n"
 
 
 @pytest.mark.skipif(not shutil.which("mosquitto_pub"), reason="mosquitto_pub is not installed")
 @pytest.mark.usefixtures("default_instance")
 def test_the_mqtt_example_prints_its_message(typed):
-    assert typed(examples("docs/clients.md", "## MQTT", "sh")) == "21.5\n"
+    assert typed(examples("docs/getting-started/clients.md", "## MQTT", "sh")) == "21.5\n"

@@ -207,7 +207,7 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
         names = set(prometheus.get("label/__name__/values"))
         absent = {"artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages"}
         assert set(re.findall(r"\b(?:artemis|process)_\w+", RULES.read_text())) - absent <= names
-        documented = set(re.findall(r"`(\w+)", (ROOT / "docs/monitoring.md").read_text()))
+        documented = set(re.findall(r"`(\w+)", (ROOT / "docs/guides/monitoring.md").read_text()))
         families = re.findall(r"^# TYPE (\w+)", scrape(pair.primary), re.MULTILINE)
         assert [name for name in families if name not in documented] == []
 

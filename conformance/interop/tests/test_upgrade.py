@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Upgrades from the program named by --previous-hind to the one under test, and back. See docs/upgrading.md."""
+"""Upgrades from the program named by --previous-hind to the one under test, and back. See docs/guides/upgrading.md."""
 
 import re
 import shutil

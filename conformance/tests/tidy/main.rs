@@ -302,7 +302,7 @@ fn every_warning_and_error_comes_from_the_log_catalogue() {
     findings.extend(log_lines::unused_entries(&files));
     report(
         &findings,
-        "Log through an entry of acceptors/src/logging/catalogue, as docs/contributing.md describes.",
+        "Log through an entry of acceptors/src/logging/catalogue, as docs/internals/contributing.md describes.",
     );
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `docs/ha-protocol.md`,
+//! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `docs/internals/ha-protocol.md`,
 //! §6.
 
 use hind_engine::merge::Tail;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Disk space: how much of it producers may use, and the reserve for everything else. docs/limits.md, "Reserves".
+//! Disk space: how much of it producers may use, and the reserve for everything else. docs/reference/limits.md, "Reserves".
 //!
 //! [`Space`] measures every file system that the broker writes to, and the engine charges its writes against the result.
 //! The disk threads use an [`Account`] to trigger the next measurement, and to draw on the reserve when a write fails.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The catalogue of log messages: id, level, meaning and action of every WARN and ERROR line, and of the INFO lines that
-//! have one of Artemis's ids. `docs/log-messages.md` is generated from it.
+//! have one of Artemis's ids. `docs/reference/log-messages.md` is generated from it.
 //!
 //! Each subject is a file, and numbers its ids in a block of one hundred:
 //!

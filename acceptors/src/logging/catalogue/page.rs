@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Generates `docs/log-messages.md` from the catalogue, and tests that the committed page is current.
+//! Generates `docs/reference/log-messages.md` from the catalogue, and tests that the committed page is current.
 
 use std::path::Path;
 use std::{env, fs};
@@ -47,12 +47,12 @@ fn row(entry: &Entry) -> String {
 
 #[test]
 fn the_reference_page_matches_the_catalogue() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/log-messages.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/log-messages.md");
     if env::var_os("HIND_UPDATE_DOCS").is_some() {
         fs::write(&path, page()).expect("the page is writable");
     }
     assert!(
         fs::read_to_string(&path).expect("the page is readable") == page(),
-        "docs/log-messages.md is out of date. Regenerate it with: {REGENERATE}"
+        "docs/reference/log-messages.md is out of date. Regenerate it with: {REGENERATE}"
     );
 }

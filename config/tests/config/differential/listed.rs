@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The intended differences, each with the words by which its row in docs/differences.md begins.
+//! The intended differences, each with the words by which its row in docs/reference/differences.md begins.
 
 use super::Difference;
 use super::Outcome::{ArtemisRefuses, HindRefuses, Value};

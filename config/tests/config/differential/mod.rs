@@ -228,7 +228,7 @@ fn every_edit_is_read_as_artemis_reads_it_or_differs_as_documented() {
     assert!(edits.len() > 3000);
     let page = fs::read_to_string(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../docs/differences.md"
+        "/../docs/reference/differences.md"
     ))
     .expect("the page");
     for (row, _) in LISTED {
@@ -236,6 +236,9 @@ fn every_edit_is_read_as_artemis_reads_it_or_differs_as_documented() {
             counts.contains_key(row),
             "no edit differs by {row:?} any more"
         );
-        assert!(page.contains(row), "docs/differences.md lacks {row:?}");
+        assert!(
+            page.contains(row),
+            "docs/reference/differences.md lacks {row:?}"
+        );
     }
 }

@@ -154,7 +154,7 @@ impl Model {
     }
 
     fn check_group(&mut self, arrival: Arrival) -> Result<(), Violation> {
-        // A restarted node finishes a large commit before it knows any group: docs/clusters.md, "Message groups".
+        // A restarted node finishes a large commit before it knows any group: docs/guides/clusters.md, "Message groups".
         let sent = &self.messages[arrival.uid];
         let Some(group) = sent.group.filter(|_| !sent.is_commit_interrupted) else {
             return Ok(());

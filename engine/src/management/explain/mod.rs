@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `explainQueue`: why a queue's messages are not consumed, or why producers cannot add any. See `docs/why.md`.
+//! `explainQueue`: why a queue's messages are not consumed, or why producers cannot add any. See `docs/guides/why.md`.
 //!
 //! It runs in one turn. Each check examines a bounded number of messages, consumers and transactions.
 
