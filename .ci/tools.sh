@@ -84,8 +84,15 @@ install_java() {
 
 conda_packages=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 docker-compose=5)
 
+# make_conda_prefix PACKAGE… FOLDER
 make_conda_prefix() {
-    micromamba create --yes --quiet --channel conda-forge --prefix "$1/prefix" "${conda_packages[@]}"
+    micromamba create --yes --quiet --channel conda-forge --prefix "${*: -1}/prefix" "${@:1:$#-1}"
+}
+
+install_mdbook() {
+    local package=mdbook=0.5
+    needs micromamba
+    cached mdbook "$package" make_conda_prefix "$package"
 }
 
 # Unoptimised, which builds in a fraction of the time, except for the rpm's checksums.
@@ -100,7 +107,7 @@ build_packagers() {
 install_packaging() {
     cached packagers "$(declare -f build_packagers)" build_packagers
     needs micromamba
-    cached kubernetes "${conda_packages[*]}" make_conda_prefix
+    cached kubernetes "${conda_packages[*]}" make_conda_prefix "${conda_packages[@]}"
 }
 
 # packaging_tests ARGUMENT…: pytest, with the tools that build and run the packages.
@@ -116,6 +123,7 @@ install_tools() {
     required "install: Node.js" install_node
     required "install: Java" install_java
     required "install: packaging tools" install_packaging
+    required "install: mdBook" install_mdbook
 }
 
 # suite SCRIPT ARGUMENT…: runs one Python suite against the program in $hind.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 mod clauses;
 mod documents;
 mod layers;
+mod links;
 mod log_lines;
 mod names;
 mod order;
@@ -360,7 +361,7 @@ fn the_contributing_page_counts_the_clauses() {
 }
 
 #[test]
-fn the_readme_is_one_page_and_links_to_every_other() {
+fn the_readme_is_one_page_and_links_to_the_index() {
     let files = files();
     let readme = text_of(&files, "README.md");
     let words = readme.split_whitespace().count();
@@ -368,12 +369,25 @@ fn the_readme_is_one_page_and_links_to_every_other() {
         words <= README_WORDS_MAX,
         "README.md has {words} words: move some to a page under docs/"
     );
-    let pages = files
-        .iter()
-        .filter(|file| file.path.starts_with("docs/") && file.path.ends_with(".md"));
-    let unlinked = pages.filter(|page| !readme.contains(&format!("]({})", page.path)));
-    let findings: Vec<String> = unlinked.map(|page| page.path.clone()).collect();
-    report(&findings, "Add the page to the README's table.");
+    assert!(
+        readme.contains(&format!("]({})", links::INDEX)),
+        "README.md has no link to the manual's index"
+    );
+}
+
+#[test]
+fn the_summary_and_the_index_name_every_page() {
+    let files = files();
+    let findings = [links::SUMMARY, links::INDEX].map(|list| links::unlisted(&files, list));
+    report(&findings.concat(), "Add a link to the page.");
+}
+
+#[test]
+fn every_link_in_a_document_leads_somewhere() {
+    report(
+        &links::broken(&root(), &files()),
+        "Correct the link. In docs/, name a file outside that folder by its path in backticks.",
+    );
 }
 
 #[test]
