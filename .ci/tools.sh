@@ -11,6 +11,7 @@ cache="${HIND_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/hind-ci}"
 mkdir -p "$cache"
 python="$cache/venv/bin/python"
 artemis_version=2.44.0
+artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
 shared="../shared"
 
 export CARGO_TERM_COLOR=never PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
@@ -113,8 +114,7 @@ install_packaging() {
 # packaging_tests ARGUMENT…: pytest, with the tools that build and run the packages.
 packaging_tests() {
     needs "$python"
-    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest "$@" --hind="${hind:?}" \
-        --artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
+    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest "$@" --hind="${hind:?}" --artemis="$artemis"
 }
 
 install_tools() {
@@ -124,6 +124,12 @@ install_tools() {
     required "install: Java" install_java
     required "install: packaging tools" install_packaging
     required "install: mdBook" install_mdbook
+}
+
+# interop PATH OPTION…: runs a file or folder of conformance/interop against the program in $hind, within $suite_seconds.
+interop() {
+    needs "$python"
+    within "${suite_seconds:-900}" "$python" -m pytest "$(cd conformance/interop && realpath "$1")" --hind="${hind:?}" --artemis="$artemis" "${@:2}"
 }
 
 # suite SCRIPT ARGUMENT…: runs one Python suite against the program in $hind.

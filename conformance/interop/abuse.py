@@ -14,8 +14,8 @@ import sys
 import threading
 import time
 
-from broker import Broker, arguments, limit_time, wait_until
-from raw_stomp import RawStomp
+from support.broker import Broker, arguments, limit_time, wait_until
+from support.raw_stomp import RawStomp
 
 SILENT = 10_000
 SPARE_FILES = 500

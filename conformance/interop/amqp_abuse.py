@@ -13,11 +13,11 @@ import sys
 import time
 
 from abuse import BODY_KIB_MAX, GROWTH_KIB_MAX, SILENT, SILENT_KIB_MAX, SPARE_FILES, attack, mutated
-from broker import acceptor_parameters
-from raw_amqp import (
+from support.broker import acceptor_parameters
+from support.raw_amqp import (
     ACCEPTED, AMQP, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, ERROR, FLOW, INIT, OPEN, OUTCOME, SASL, SOURCE, TARGET, TRANSFER,
     RawAmqp, described, encoded, plain, symbol, text, truth, uint)
-from raw_stomp import RawStomp
+from support.raw_stomp import RawStomp
 
 HANDSHAKE_SECONDS = 10  # the acceptor's default
 IDLE_MILLIS = 1000  # on the shared port

@@ -3,7 +3,7 @@
 
 import socket
 
-from broker import Broker, BrokerFailure, arguments
+from support.broker import Broker, BrokerFailure, arguments
 
 
 class Standing:

@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from amqp_broker import amqp_arguments, amqp_broker, is_artemis
-from broker import limit_time
+from support.broker import limit_time
 
 FEATURES = Path(__file__).parent / "amqp_go"
 BASELINE = FEATURES / "passes_with_artemis.txt"

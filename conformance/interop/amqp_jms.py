@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from amqp_broker import amqp_arguments, amqp_broker, is_artemis
-from broker import limit_time
+from support.broker import limit_time
 
 PROJECT = Path(__file__).parent / "amqp_jms"
 SHARED = Path(__file__).parent / "jms" / "src" / "main" / "java" / "hind" / "interop"

@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from amqp_broker import amqp_arguments, amqp_broker, is_artemis
-from broker import acceptor_parameters, limit_time
+from support.broker import acceptor_parameters, limit_time
 
 FEATURES = Path(__file__).parent / "amqp_js" / "features.js"
 

@@ -19,8 +19,8 @@ import struct
 import sys
 import threading
 
-from broker import Broker, arguments, limit_time
-from raw_amqp import ACCEPTED, ATTACH, DATA, DISPOSITION, FLOW, SOURCE, TARGET, TRANSFER, Link, described, read, symbol, text, truth, uint
+from support.broker import Broker, arguments, limit_time
+from support.raw_amqp import ACCEPTED, ATTACH, DATA, DISPOSITION, FLOW, SOURCE, TARGET, TRANSFER, Link, described, read, symbol, text, truth, uint
 
 COORDINATOR, DECLARE, DISCHARGE, DECLARED, TRANSACTIONAL, VALUE = 0x30, 0x31, 0x32, 0x33, 0x34, 0x77
 BROKEN = (ConnectionError, OSError, AssertionError)

@@ -7,7 +7,7 @@ import sys
 
 from amqp_broker import amqp_arguments, amqp_broker, is_artemis
 from amqp_proton import scenario
-from broker import limit_time
+from support.broker import limit_time
 
 SUBJECTS = ["messages", "nodes", "settling", "subscriptions", "transactions"]
 

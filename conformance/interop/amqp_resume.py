@@ -11,8 +11,8 @@ import collections
 import random
 import struct
 
-from broker import Broker, arguments, core_settings, limit_time
-from raw_amqp import ACCEPTED, ATTACH, DATA, DISPOSITION, FLOW, SOURCE, TARGET, TRANSFER, Link, described, symbol, text, truth, uint
+from support.broker import Broker, arguments, core_settings, limit_time
+from support.raw_amqp import ACCEPTED, ATTACH, DATA, DISPOSITION, FLOW, SOURCE, TARGET, TRANSFER, Link, described, symbol, text, truth, uint
 
 SECOND = b"\x50\x01"
 PART = 60_000

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from amqp_broker import amqp_arguments, amqp_broker
-from broker import limit_time
+from support.broker import limit_time
 
 PROJECT = Path(__file__).parent / "amqp_rust" / "Cargo.toml"
 

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from broker import Broker, BrokerFailure, arguments, die_with_parent, limit_time, wait_until
+from support.broker import Broker, BrokerFailure, arguments, die_with_parent, limit_time, wait_until
 from ha.arbiter import JARS, PARENT, kill_all, manager
 
 SECONDS = 30

@@ -11,7 +11,7 @@ import sys
 from base64 import b64encode
 from struct import pack
 
-from broker import PASSWORD, USER, Broker, arguments, limit_time
+from support.broker import PASSWORD, USER, Broker, arguments, limit_time
 from scenarios import Scenarios
 
 scenarios = Scenarios()

@@ -10,8 +10,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from broker import DEFAULT_PORTS, Broker, arguments, can_bind, limit_time
-from client import Client, text
+from support.broker import DEFAULT_PORTS, Broker, arguments, can_bind, limit_time
+from support.stomp_py import Client, text
 
 RECORDED = Path(__file__).resolve().parents[2] / "config" / "tests" / "data" / "created" / "default.xml"
 ACCEPTORS = {"core": "artemis", "amqp": "amqp", "mqtt": "mqtt", "stomp": "stomp", "hornetq": "hornetq"}

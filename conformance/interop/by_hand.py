@@ -11,8 +11,8 @@ import sys
 import time
 from pathlib import Path
 
-from broker import Broker, arguments, limit_time
-from raw_stomp import RawStomp
+from support.broker import Broker, arguments, limit_time
+from support.raw_stomp import RawStomp
 
 README = Path(__file__).resolve().parents[2] / "docs/getting-started/clients.md"
 CONNECT = ["CONNECT", "accept-version:1.2", "host:localhost", "", "^@"]

@@ -12,9 +12,9 @@ import contextlib
 import re
 import subprocess
 
-from broker import ACTIVE, PASSWORD, USER, Broker, BrokerFailure, Standby, arguments, free_offset, limit_time, ports_at, wait_until
-from client import Client
-from management import over_stomp
+from support.broker import ACTIVE, PASSWORD, USER, Broker, BrokerFailure, Standby, arguments, free_offset, limit_time, ports_at, wait_until
+from support.stomp_py import Client
+from support.stomp_py import over_stomp
 
 SECONDS = 60  # a JVM on a machine that others use, too
 MEMBER = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret"]

@@ -17,8 +17,8 @@ from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 
-from broker import Broker, address_setting, free_offset, limit_time, wait_until
 from clustering.protocols import AUTO, SECONDS, Jms, Kind, Mqtt, Protocol, Receive, Stomp
+from support.broker import Broker, address_setting, free_offset, limit_time, wait_until
 
 DELAY_MS, LIFE_MS = 200, 600_000
 SMALL, BLOCKED = "small", "AMQ222183"

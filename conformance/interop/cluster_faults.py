@@ -14,12 +14,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from broker import arguments, limit_time
 from clustering import replacement
 from clustering.site import Site
 from clustering.three_pairs import ThreePairs
 from ha.network import CLUSTER_HOSTS, Network
 from ha.programs import build_jms
+from support.broker import arguments, limit_time
 
 LOG_LINES = 60
 

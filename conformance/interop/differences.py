@@ -8,9 +8,9 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from broker import Broker, arguments, limit_time
 from differential import management, messages, openwire, recording
 from differential.part import Answer, Observed, Part, Run, matches
+from support.broker import Broker, arguments, limit_time
 
 PARTS = [messages.PART, management.PART, openwire.PART]
 PAGE = Path(__file__).parents[2] / "docs/reference/differences.md"

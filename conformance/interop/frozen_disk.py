@@ -11,8 +11,8 @@ import tempfile
 import threading
 from pathlib import Path
 
-from broker import Broker, BrokerFailure, arguments, core_settings, limit_time, wait_until
-from client import Client, text
+from support.broker import Broker, BrokerFailure, arguments, core_settings, limit_time, wait_until
+from support.stomp_py import Client, text
 
 IMAGE_MIB = 128
 HALTED = 70

@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from broker import arguments, limit_time, wait_until
+from support.broker import arguments, limit_time, wait_until
 from ha.arbiter import Cluster
 from ha.network import Network, address
 from ha.node import ACTIVE, PASSWORD, STOPPED, SYNCHRONIZED, USER, Node

@@ -15,11 +15,11 @@ from pathlib import Path
 
 from amqp_proton.client import Capability
 from amqp_proton.client import Client as Amqp
-from broker import Broker, arguments, limit_time
+from support.broker import Broker, arguments, limit_time
 from cutter import Cutter
-from mqtt_client import Mqtt, user_properties
+from support.paho import Mqtt, user_properties
 from proton import Message
-from replicated_pair import ReplicatedPair
+from support.replicated_pair import ReplicatedPair
 
 PROJECT = Path(__file__).parent / "jms"
 # Label → profile of pom.xml, the folder of its factory, and the acceptor it dials.

@@ -24,7 +24,7 @@ import time
 
 import stomp
 
-from broker import Broker, arguments, limit_time
+from support.broker import Broker, arguments, limit_time
 
 logging.disable(logging.ERROR)  # a link that breaks under stomp.py is what this is about
 

@@ -18,8 +18,8 @@ import sys
 import threading
 import time
 
-import raw_amqp
-from broker import Broker, arguments, limit_time, wait_until
+from support import raw_amqp
+from support.broker import Broker, arguments, limit_time, wait_until
 
 BLOCK = 1 << 20
 DESTINATION = "large"

@@ -12,10 +12,10 @@ import tempfile
 import time
 from pathlib import Path
 
-from broker import Broker, arguments, can_bind, limit_time
-from client import Client, Refused
-from mqtt_client import Mqtt
-from mqtt_client import Refused as MqttRefused
+from support.broker import Broker, arguments, can_bind, limit_time
+from support.stomp_py import Client, Refused
+from support.paho import Mqtt
+from support.paho import Refused as MqttRefused
 from scenarios import Scenarios
 
 scenario = Scenarios()

@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from arbiter_tls import Locked, Server
-from broker import can_bind, free_offset, ports_at, wait_until
 from ha.arbiter import JARS, PARENT
+from support.broker import can_bind, free_offset, ports_at, wait_until
 
 START_SECONDS = 120
 LOCK_SECONDS = 90

@@ -14,7 +14,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from broker import PASSWORD, USER, Broker, BrokerFailure, arguments, limit_time, wait_until
+from support.broker import PASSWORD, USER, Broker, BrokerFailure, arguments, limit_time, wait_until
 
 SECONDS = 20
 NAME = "clients"

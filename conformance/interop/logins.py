@@ -11,12 +11,12 @@ import sys
 import scramp
 from amqp_jms import Attempts
 from amqp_proton.client import is_let_in
-from broker import PASSWORD, USER, Broker, acceptor_parameters, arguments, limit_time, wait_until
-from client import Client, Refused
-from mqtt_client import Mqtt
-from mqtt_client import Refused as MqttRefused
-from raw_amqp import AMQP, RawAmqp
-from raw_mqtt import AUTH, CONNACK, CONNECT, RawMqtt, packet, text, written
+from support.broker import PASSWORD, USER, Broker, acceptor_parameters, arguments, limit_time, wait_until
+from support.stomp_py import Client, Refused
+from support.paho import Mqtt
+from support.paho import Refused as MqttRefused
+from support.raw_amqp import AMQP, RawAmqp
+from support.raw_mqtt import AUTH, CONNACK, CONNECT, RawMqtt, packet, text, written
 from scenarios import Scenarios
 
 scenario = Scenarios()

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from broker import PASSWORD, USER, Broker, arguments, limit_time
+from support.broker import PASSWORD, USER, Broker, arguments, limit_time
 
 JAVA = {"core", "amqpjms", "openwire"}
 

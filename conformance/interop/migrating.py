@@ -16,7 +16,6 @@ from collections import Counter
 from contextlib import closing
 from pathlib import Path
 
-from broker import arguments, limit_time
 from migration import recording
 from migration.clients import Clients
 from migration.compare import compare, differing, explanation
@@ -25,6 +24,7 @@ from migration.instance import Instance, Program
 from migration.intended import DIFFERENCES
 from migration.traffic import kill_in_traffic
 from migration.workload import Workload
+from support.broker import arguments, limit_time
 
 SHOWN = 40
 

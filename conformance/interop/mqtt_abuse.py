@@ -13,7 +13,7 @@ import sys
 import time
 
 from abuse import SILENT, SILENT_KIB_MAX, SPARE_FILES, attack, mutated
-from raw_mqtt import CONNECT, DISCONNECT, PINGREQ, PUBACK, PUBLISH, PUBREC, PUBREL, SUBSCRIBE, UNSUBSCRIBE, RawMqtt, packet, text, written
+from support.raw_mqtt import CONNECT, DISCONNECT, PINGREQ, PUBACK, PUBLISH, PUBREC, PUBREL, SUBSCRIBE, UNSUBSCRIBE, RawMqtt, packet, text, written
 
 HANDSHAKE_SECONDS = 10  # the acceptor's default, and a little
 CONVERSATIONS = 2000

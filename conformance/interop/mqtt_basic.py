@@ -5,10 +5,10 @@
 import sys
 import time
 
-from broker import Broker, limit_time, wait_until
+from support.broker import Broker, limit_time, wait_until
 from mosquitto import mqtt_arguments, mqtt_broker
-from mqtt_client import VERSIONS, Mqtt, Refused, user_properties
-from raw_mqtt import DISCONNECT, PUBACK, PUBREC, SUBSCRIBE, RawMqtt, packet, text
+from support.paho import VERSIONS, Mqtt, Refused, user_properties
+from support.raw_mqtt import DISCONNECT, PUBACK, PUBREC, SUBSCRIBE, RawMqtt, packet, text
 from scenarios import Scenarios
 
 scenario = Scenarios()

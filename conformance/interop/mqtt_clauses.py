@@ -9,10 +9,10 @@ import struct
 import sys
 import time
 
-from broker import limit_time
+from support.broker import limit_time
 from mosquitto import mqtt_arguments, mqtt_broker
-from mqtt_client import Mqtt
-from raw_mqtt import (CONNACK, CONNECT, DISCONNECT, MAXIMUM_PACKET_SIZE, PINGREQ, PINGRESP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL,
+from support.paho import Mqtt
+from support.raw_mqtt import (CONNACK, CONNECT, DISCONNECT, MAXIMUM_PACKET_SIZE, PINGREQ, PINGRESP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL,
                       SESSION_EXPIRY, SUBACK, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, RawMqtt, packet, text)
 from scenarios import Scenarios
 

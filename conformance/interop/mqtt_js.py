@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from broker import limit_time
+from support.broker import limit_time
 from mosquitto import mqtt_arguments, mqtt_broker
 
 FEATURES = Path(__file__).parent / "mqtt_js" / "features.js"

@@ -23,10 +23,10 @@ import time
 from paho.mqtt.client import CallbackAPIVersion, Client, MQTTv5, MQTTv311
 from paho.mqtt.packettypes import PacketTypes
 
-from broker import PASSWORD, USER, limit_time
+from support.broker import PASSWORD, USER, limit_time
 from kill9 import body_of, repeated
 from mosquitto import mqtt_arguments, mqtt_broker
-from mqtt_client import properties
+from support.paho import properties
 
 logging.disable(logging.ERROR)  # a link that breaks under the clients is what this is about
 

@@ -4,10 +4,10 @@
 
 import sys
 
-from broker import acceptor_parameters, limit_time
+from support.broker import acceptor_parameters, limit_time
 from mosquitto import mqtt_arguments, mqtt_broker
-from mqtt_client import Mqtt
-from raw_mqtt import (MAXIMUM_PACKET_SIZE, PINGREQ, PINGRESP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, RECEIVE_MAXIMUM, SERVER_KEEP_ALIVE,
+from support.paho import Mqtt
+from support.raw_mqtt import (MAXIMUM_PACKET_SIZE, PINGREQ, PINGRESP, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, RECEIVE_MAXIMUM, SERVER_KEEP_ALIVE,
                       TOPIC_ALIAS, TOPIC_ALIAS_MAXIMUM, RawMqtt, packet, variable)
 from scenarios import Scenarios
 

@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from broker import acceptor_parameters, limit_time
+from support.broker import acceptor_parameters, limit_time
 from mosquitto import mqtt_arguments, mqtt_broker
 
 ASSUMED = acceptor_parameters("mqtt", topicAliasMaximum=10, receiveMaximum=20, maximumPacketSize=2_000_000)

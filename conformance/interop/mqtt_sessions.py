@@ -8,10 +8,10 @@ paho-mqtt where a polite client can ask for it, bytes where the scenario breaks 
 import sys
 import time
 
-from broker import limit_time
+from support.broker import limit_time
 from mosquitto import mqtt_arguments, mqtt_broker
-from mqtt_client import Mqtt, Will, user_properties
-from raw_mqtt import DISCONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SESSION_EXPIRY, RawMqtt, packet
+from support.paho import Mqtt, Will, user_properties
+from support.raw_mqtt import DISCONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SESSION_EXPIRY, RawMqtt, packet
 from scenarios import Scenarios
 
 scenario = Scenarios()

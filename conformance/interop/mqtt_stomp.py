@@ -5,10 +5,10 @@
 import sys
 import time
 
-from broker import Broker, limit_time
-from client import Client, text
+from support.broker import Broker, limit_time
+from support.stomp_py import Client, text
 from mosquitto import mqtt_arguments
-from mqtt_client import Mqtt, user_properties
+from support.paho import Mqtt, user_properties
 from scenarios import Scenarios
 
 scenario = Scenarios()

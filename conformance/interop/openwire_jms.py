@@ -14,9 +14,9 @@ from proton import Message, byte, symbol
 
 from amqp_proton.client import Capability, Shape, dynamic
 from amqp_proton.client import Client as Amqp
-from broker import Broker, acceptor_parameters, address_setting, arguments, changes, limit_time
 from cutter import Cutter
 from jms import Project, asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
+from support.broker import Broker, acceptor_parameters, address_setting, arguments, changes, limit_time
 
 # Label → profile of pom.xml, the folder of its factory, and the acceptor it dials.
 CLIENTS = {

@@ -10,7 +10,7 @@ import sys
 
 import flood
 from abuse import Witness
-from broker import Broker, address_setting, arguments, changes, core_settings, limit_time
+from support.broker import Broker, address_setting, arguments, changes, core_settings, limit_time
 
 GLOBAL_MAX_MIB = 8
 GROWTH_KIB_MAX = 48 * 1024  # over what was resident at first: the messages in memory, and buffers

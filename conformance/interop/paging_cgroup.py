@@ -16,7 +16,7 @@ import threading
 import time
 
 import flood
-from broker import Broker, arguments, limit_time
+from support.broker import Broker, arguments, limit_time
 from control_group import ControlGroup, NoControlGroup
 
 LIMIT = 128 << 20

@@ -13,7 +13,7 @@ import sys
 import time
 
 import flood
-from broker import Broker, address_setting, arguments, changes, core_settings, limit_time
+from support.broker import Broker, address_setting, arguments, changes, core_settings, limit_time
 
 TAIL_RATIO_MAX = 2.0
 SPEED_RATIO_MIN = 0.5

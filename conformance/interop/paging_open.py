@@ -6,7 +6,7 @@ import sys
 import time
 
 import flood
-from broker import ACTIVE, Broker, address_setting, arguments, limit_time, wait_until
+from support.broker import ACTIVE, Broker, address_setting, arguments, limit_time, wait_until
 
 SECONDS_MAX = 1.0
 BODY = b"x" * 100

@@ -6,7 +6,7 @@ import sys
 import time
 
 import flood
-from broker import Broker, address_setting, arguments, limit_time
+from support.broker import Broker, address_setting, arguments, limit_time
 
 SECONDS_MAX = 2.0  # for a million
 

@@ -16,7 +16,7 @@ import statistics
 import subprocess
 from pathlib import Path
 
-from broker import PASSWORD, USER, Broker, Standby, arguments, limit_time
+from support.broker import PASSWORD, USER, Broker, Standby, arguments, limit_time
 from cluster import offsets
 
 CPU_MAX = {"primary": 1.6, "replica": 1.0}

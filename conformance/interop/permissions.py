@@ -15,9 +15,9 @@ import sys
 from amqp_jms import Attempts
 from amqp_proton.client import Capability, Shape
 from amqp_proton.client import Client as Amqp
-from broker import Broker, arguments, limit_time
-from client import Client, Refused, text
-from mqtt_client import Mqtt, user_properties
+from support.broker import Broker, arguments, limit_time
+from support.stomp_py import Client, Refused, text
+from support.paho import Mqtt, user_properties
 from proton import Delivery, Message, Terminus
 from proton.reactor import Copy, DurableSubscription
 from proton.utils import LinkDetached

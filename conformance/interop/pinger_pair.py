@@ -16,12 +16,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from broker import arguments, changes, core_settings, limit_time, wait_until
 from ha.network import Network, address, ip
 from ha.node import ACTIVE, STARTING, STOPPED, SYNCHRONIZED, Node
 from ha.programs import JMS_PROTOCOLS, PYTHON_PROTOCOLS, Programs, build_jms
 from ha.run import SHORT
 from isolation import BACK, CUT_OFF, SECONDS, cut, heal
+from support.broker import arguments, changes, core_settings, limit_time, wait_until
 
 GATEWAY = "witness"
 SERVICE_SECONDS = 6

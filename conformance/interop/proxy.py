@@ -12,9 +12,9 @@ import sys
 
 from amqp_proton.client import Capability, is_let_in
 from amqp_proton.client import Client as Amqp
-from broker import Broker, arguments, die_with_parent, limit_time, wait_until
-from client import Client
-from mqtt_client import Mqtt
+from support.broker import Broker, arguments, die_with_parent, limit_time, wait_until
+from support.stomp_py import Client
+from support.paho import Mqtt
 from scenarios import Scenarios
 from tls import SAMPLES, SERVER, STORE, amqp_tls
 

@@ -19,10 +19,10 @@ from typing import Any
 from proton import Message as AmqpMessage
 from proton.utils import BlockingConnection
 
-from broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, limit_time, wait_until
-from client import Client as Stomp
 from differential.jvm import factory
-from mqtt_client import Mqtt
+from support.broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, limit_time, wait_until
+from support.paho import Mqtt
+from support.stomp_py import Client as Stomp
 
 HANDSHAKE = b"ARTEMIS"
 LARGE = 2000

@@ -6,8 +6,8 @@ import queue
 import sys
 import time
 
-from broker import Broker, arguments, limit_time, wait_until
-from client import Client, Refused, VERSIONS, text
+from support.broker import Broker, arguments, limit_time, wait_until
+from support.stomp_py import Client, Refused, VERSIONS, text
 from scenarios import Scenarios
 
 scenario = Scenarios()
@@ -247,7 +247,7 @@ def heart_beats(broker):
             wait_until(lambda client=client: client.inbox.heart_beats >= 3, seconds=10, what="three heart-beats")
             assert client.inbox.errors.empty() and client.connection.is_connected()
             client.send("basic.alive", "still here")
-    from raw_stomp import RawStomp
+    from support.raw_stomp import RawStomp
     with RawStomp(broker.port("stomp"), seconds=15) as mute:
         mute.send("CONNECT\naccept-version:1.2\nhost:localhost\nlogin:a\npasscode:a\nheart-beat:500,0\n\n\0")
         mute.expect("CONNECTED")

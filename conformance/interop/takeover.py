@@ -13,10 +13,10 @@ import subprocess
 import sys
 from pathlib import Path
 
-from broker import PASSWORD, USER, Broker, arguments, limit_time
-from client import Client, Refused
-from mqtt_client import Mqtt
-from mqtt_client import Refused as MqttRefused
+from support.broker import PASSWORD, USER, Broker, arguments, limit_time
+from support.stomp_py import Client, Refused
+from support.paho import Mqtt
+from support.paho import Refused as MqttRefused
 
 SAMPLES = Path(__file__).resolve().parents[2] / "tls" / "src" / "store" / "samples"
 SECURE = 7  # how far the acceptor of TLS is from the port of Core

@@ -23,11 +23,11 @@ import stomp.exception
 from amqp_jms import Attempts
 from amqp_proton.client import Capability, is_let_in
 from amqp_proton.client import Client as Amqp
-from broker import Broker, Standby, arguments, limit_time, wait_until
-from client import Client, Refused
+from support.broker import Broker, Standby, arguments, limit_time, wait_until
+from support.stomp_py import Client, Refused
 from cluster import offsets
 from jms import Project
-from mqtt_client import Mqtt
+from support.paho import Mqtt
 from pair_cost import half
 from proton import Delivery, SSLDomain
 from scenarios import Scenarios

@@ -6,8 +6,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from arbiter_tls import Server
-from broker import DEFAULT_PORTS, Broker, Standby, free_offset, wait_until
 from lock_services import free_port
+from support.broker import DEFAULT_PORTS, Broker, Standby, free_offset, wait_until
 
 CREDENTIALS = ("--cluster-user", "pair", "--cluster-password", "pair-secret")
 

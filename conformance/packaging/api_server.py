@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from broker import die_with_parent, wait_until
 from lock_services import free_port
+from support.broker import die_with_parent, wait_until
 
 PROGRAMS = ["etcd", "kube-apiserver", "kubectl", "openssl"]
 START_SECONDS = 180

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from broker import children, wait_until
+from support.broker import children, wait_until
 
 PACKAGES = "systemd,rpm,iputils-ping"
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "container": "hind-test"}

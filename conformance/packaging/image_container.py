@@ -8,7 +8,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from broker import children, wait_until
+from support.broker import children, wait_until
 
 INSTANCE = "/var/lib/artemis-instance"
 SECONDS = 120

@@ -12,8 +12,9 @@ from typing import Any
 
 import pytest
 from api_server import PROGRAMS, ApiServer, KubectlFailure
-from conftest import REPOSITORY, needs
 from release import CHART, HelmFailure, Release
+
+from conftest import REPOSITORY, needs
 
 EVERY_KNOB = {
     "tls": {"secretName": "tls"},

@@ -15,14 +15,14 @@ from typing import Any
 
 import pytest
 from api_server import PROGRAMS, ApiServer, issue_certificate
-from conftest import needs, needs_namespaces
 from kubelet import NODE, Kubelet, Pod, in_namespace, request
 from release import Release
 
-from broker import wait_until
+from conftest import needs, needs_namespaces
 from ha.ledger import Ledger
 from ha.network import Network, address
 from ha.programs import Programs
+from support.broker import wait_until
 
 CONTROL_PLANE = "witness"
 POD_HOSTS = ["a", "b", "north-a", "north-b"]

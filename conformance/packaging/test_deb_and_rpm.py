@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from conftest import cannot_run, needs, needs_namespaces
 from debian_root import Machine, booted, own_control_group
 
-from broker import wait_until
+from conftest import cannot_run, needs, needs_namespaces
+from support.broker import wait_until
 
 ARTEMIS = "/var/lib/hind/bin/artemis"
 LOGIN = '--user admin --password "$(cat /etc/hind/initial-password)"'

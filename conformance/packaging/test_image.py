@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from conftest import REPOSITORY, needs, needs_namespaces
 from image_container import INSTANCE, SECONDS, Container
 
-from broker import children, wait_until
+from conftest import REPOSITORY, needs, needs_namespaces
 from ha.network import Network, address
+from support.broker import children, wait_until
 
 SOURCES = REPOSITORY / "packaging" / "image"
 STARTED = "AMQ241004"

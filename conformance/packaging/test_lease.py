@@ -8,12 +8,12 @@ import time
 
 import pytest
 from api_server import PROGRAMS, ApiServer, KubectlFailure
-from conftest import needs
 
 from arbiter_tls import Locked, locked
-from broker import wait_until
+from conftest import needs
 from ha.arbiter import manager
 from lock_services import await_lock, await_log
+from support.broker import wait_until
 
 SECONDS = 90
 LEASE = "the-lock"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from broker import ACTIVE, Broker
+from support.broker import ACTIVE, Broker
 
 SECONDS = 60
 

@@ -7,9 +7,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from conftest import REPOSITORY
 
-from broker import Broker
+from conftest import REPOSITORY
+from support.broker import Broker
 
 
 def run(*command: str | Path, cwd: Path | None = None) -> str:

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from measure.report import header, row
 
-from broker import DEFAULT_PORTS, PASSWORD, USER, Broker, free_offset, wait_until
+from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, free_offset, wait_until
 
 SCENARIOS = {"persistent": ["--persistent"], "non-persistent": []}
 BRIDGE_CONNECTED = "AMQ221027"

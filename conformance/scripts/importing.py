@@ -16,7 +16,7 @@ from pathlib import Path
 
 from measure.report import header, row
 
-from broker import PASSWORD, USER, Broker, address_setting, changes, core_settings
+from support.broker import PASSWORD, USER, Broker, address_setting, changes, core_settings
 
 QUEUE = "imported"
 KIB, MIB = 1 << 10, 1 << 20

@@ -25,7 +25,7 @@ from measure.subject import Subject
 from measure.web import longest_turn, turn_buckets
 from measure.wire import TIMEOUT, Stomp, batches, frame, subscription
 
-from broker import DEFAULT_PORTS, Broker, free_offset, wait_until
+from support.broker import DEFAULT_PORTS, Broker, free_offset, wait_until
 
 SCENARIOS = {"anycast queues": "ANYCAST", "durable subscriptions": "MULTICAST"}
 TOPIC, PROBE_PAUSE = "last", 0.02

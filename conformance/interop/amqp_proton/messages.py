@@ -7,7 +7,7 @@ from proton import Delivery, Message, symbol
 
 from amqp_proton import fresh, scenario
 from amqp_proton.client import Capability, Client
-from broker import wait_until
+from support.broker import wait_until
 
 QUEUE = Capability("queue")
 HEADER = bytes.fromhex("005370 c00201 41")  # durable

@@ -8,7 +8,7 @@ from proton.reactor import Copy, Filter, Selector
 
 from amqp_proton import fresh, scenario
 from amqp_proton.client import Capability, Client, Shape, dynamic, refused
-from broker import wait_until
+from support.broker import wait_until
 
 QUEUE, TOPIC = Capability("queue"), Capability("topic")
 

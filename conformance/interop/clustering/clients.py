@@ -7,10 +7,10 @@ import time
 from collections import defaultdict
 from pathlib import Path
 
-from broker import wait_until
 from clustering.load import Stream
 from ha.network import Network
 from ha.programs import Programs
+from support.broker import wait_until
 
 LOAD = "streams"
 SERVED_SECONDS = 90

@@ -14,9 +14,9 @@ from paho.mqtt.client import Client as MqttClient
 from paho.mqtt.client import MQTTMessage, MQTTv5
 from paho.mqtt.enums import CallbackAPIVersion
 
-from broker import PASSWORD, USER, Broker
-from client import Client, text
 from differential.jvm import java_class
+from support.broker import PASSWORD, USER, Broker
+from support.stomp_py import Client, text
 
 SECONDS = 20
 AUTO = 1

@@ -7,12 +7,12 @@ members is sending to another that scales down (AMQ224143, AMQ222188). The scale
 
 from pathlib import Path
 
-from broker import changes
 from clustering.drain import drain
 from clustering.load import Stream
 from clustering.site import Site, subscriptions
 from ha.network import CLUSTER_HOSTS, address
 from ha.node import ACTIVE, Node
+from support.broker import changes
 
 MEMBERS = CLUSTER_HOSTS[::2]
 SCALE_DOWN = """<ha-policy><primary-only><scale-down>

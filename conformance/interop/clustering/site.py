@@ -5,11 +5,11 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from broker import address_setting, changes, wait_until
 from clustering.clients import Clients
 from clustering.load import Stream, subscription
 from ha.network import Network, address
 from ha.node import Node
+from support.broker import address_setting, changes, wait_until
 
 Change = Callable[[str], str]
 STEP_SECONDS = 120

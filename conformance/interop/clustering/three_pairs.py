@@ -4,11 +4,11 @@
 from pathlib import Path
 from typing import NamedTuple
 
-from broker import changes
 from clustering.load import Stream
 from clustering.site import Site, group_name, subscriptions
 from ha.network import CLUSTER_HOSTS
 from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, TAKES_OVER, Node
+from support.broker import changes
 
 SIX_VOTERS = "these brokers vote.*(?::.*){7}"
 TOPICS = {"north": [], "east": [], "south": ["mqtt.flow"]}

@@ -7,8 +7,8 @@ from typing import Any
 
 import jpype
 
-from broker import PASSWORD, USER
 from differential.part import Run
+from support.broker import PASSWORD, USER
 
 FLAGS = ["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF", "-Dlog4j2.statusLoggerLevel=OFF"]
 

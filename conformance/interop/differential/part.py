@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
-from broker import Broker
+from support.broker import Broker
 
 # What was observed in one cell: field → JSON value. It holds no ids, times or ports, so that every run gives the same.
 Answer = dict[str, Any]

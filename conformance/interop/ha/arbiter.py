@@ -7,7 +7,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from broker import die_with_parent, wait_until
+from support.broker import die_with_parent, wait_until
 
 from .network import address
 

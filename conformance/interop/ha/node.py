@@ -10,7 +10,7 @@ import signal
 import subprocess
 import time
 
-from broker import BrokerFailure, die_with_parent, wait_until
+from support.broker import BrokerFailure, die_with_parent, wait_until
 
 from .network import address
 

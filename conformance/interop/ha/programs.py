@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
-from broker import die_with_parent, wait_until
+from support.broker import die_with_parent, wait_until
 
 from .ledger import Ledger
 

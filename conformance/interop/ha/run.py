@@ -7,7 +7,7 @@ import threading
 import time
 from typing import NamedTuple
 
-from broker import BrokerFailure, wait_until
+from support.broker import BrokerFailure, wait_until
 
 from .disk import Disk
 from .node import ACTIVE, ANNOUNCED, REPLICA_LOST, START_SECONDS, STARTING, STOPPED, TAKES_OVER

@@ -9,11 +9,11 @@ from typing import Any
 
 from jpype import JException
 
-from broker import PASSWORD, USER
 from differential.jvm import java_class
 from migration.instance import LARGE_BYTES, Instance
-from raw_mqtt import RawMqtt
-from raw_stomp import RawStomp
+from support.broker import PASSWORD, USER
+from support.raw_mqtt import RawMqtt
+from support.raw_stomp import RawStomp
 
 WAIT_SECONDS = 60
 WAIT_MS = WAIT_SECONDS * 1000

@@ -8,7 +8,7 @@ import subprocess
 from pathlib import Path
 from typing import Literal
 
-from broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, core_settings
+from support.broker import PASSWORD, USER, Broker, acceptor_parameters, address_setting, changes, core_settings
 
 Program = Literal["artemis", "hind"]
 

@@ -9,8 +9,8 @@ from jpype import JArray, JBoolean, JByte, JChar, JDouble, JFloat, JInt, JLong, 
 
 from migration.clients import stomp_request
 from migration.instance import LARGE_BYTES
-from raw_mqtt import PUBACK, PUBCOMP, PUBREC, PUBREL, RawMqtt
-from raw_stomp import RawStomp
+from support.raw_mqtt import PUBACK, PUBCOMP, PUBREC, PUBREL, RawMqtt
+from support.raw_stomp import RawStomp
 
 DAY_MS = 86_400_000
 # Schedules and expiry times lie so far ahead that recorded directories stay valid.

@@ -9,7 +9,7 @@ from differential.part import Answer
 from migration.clients import Clients
 from migration.describe import digest
 from migration.messages import Draft, send_mqtt
-from raw_mqtt import DISCONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, SUBSCRIBE, RawMqtt, packet, text
+from support.raw_mqtt import DISCONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBACK, SUBSCRIBE, RawMqtt, packet, text
 
 # Which fields a `raw_mqtt.Packet` has depends on its kind.
 Packet = Any

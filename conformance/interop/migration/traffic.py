@@ -7,10 +7,10 @@ from random import Random
 
 from jpype import JException
 
-from broker import wait_until
 from migration import messages
 from migration.clients import AUTO, TRANSACTED, WAIT_SECONDS, Clients
 from migration.messages import Draft
+from support.broker import wait_until
 
 # Protocol, queue after the prefix, session mode.
 PRODUCERS = (("core", "flow.mixed", TRANSACTED), ("amqp", "flow.mixed", AUTO), ("openwire", "paged.flow.mixed", AUTO),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts of the benchmark scripts. They start brokers with the interop suites' `broker` module."""
+"""The parts of the benchmark scripts. They start brokers with the interop suite's `support.broker`."""
 
 import sys
 from pathlib import Path

@@ -7,8 +7,8 @@ import uuid
 from dataclasses import dataclass
 from typing import Any
 
-from broker import PASSWORD, USER
 from measure.peers import Running
+from support.broker import PASSWORD, USER
 
 Result = dict[str, Any]
 MEASURED_SECONDS, TOTAL_SECONDS = 8, 15

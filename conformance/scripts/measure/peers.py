@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from broker import DEFAULT_PORTS, Broker, BrokerFailure, die_with_parent, free_offset, wait_until
+from support.broker import DEFAULT_PORTS, Broker, BrokerFailure, die_with_parent, free_offset, wait_until
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,8 @@ import itertools
 import json
 from collections.abc import Callable, Iterator
 
-from broker import Broker, core_settings, wait_until
 from measure.wire import TIMEOUT, Mqtt, Stomp, batches, message
+from support.broker import Broker, core_settings, wait_until
 
 QUEUE, SHARED_TOPIC = "work", "fleet/all"
 

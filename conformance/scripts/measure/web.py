@@ -8,9 +8,9 @@ from collections.abc import Callable
 from contextlib import closing
 from urllib.parse import urlencode
 
-from broker import PASSWORD, USER
 from measure.subject import Subject
 from measure.wire import TIMEOUT
+from support.broker import PASSWORD, USER
 
 Headers = dict[str, str]
 

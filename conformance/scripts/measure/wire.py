@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from broker import PASSWORD, USER
+from support.broker import PASSWORD, USER
 
 TIMEOUT = 300
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Pages against a scripted broker. The browser tests in conformance/interop/tests cover the rest against a real one.
+//! Pages against a scripted broker. The browser tests in conformance/interop/web cover the rest against a real one.
 
 use std::pin::pin;
 use std::task::{Poll, Waker};

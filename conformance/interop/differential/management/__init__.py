@@ -5,12 +5,12 @@ import itertools
 from collections.abc import Iterator
 from contextlib import closing
 
-from broker import core_settings
 from differential.management import attributes, clients, messages, resources
 from differential.management.client import Client
 from differential.management.intended import DIFFERENCES
 from differential.management.scene import Scene
 from differential.part import Answer, Part, Run
+from support.broker import core_settings
 
 
 def configure(xml: str) -> str:

@@ -5,9 +5,9 @@ import json
 from dataclasses import dataclass
 from typing import Any
 
-from broker import PASSWORD, USER
 from differential.jvm import java_class
 from differential.part import Run
+from support.broker import PASSWORD, USER
 
 API = "org.apache.activemq.artemis.api.core"
 TIMEOUT_MS = 30_000

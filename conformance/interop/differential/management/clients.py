@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
-from broker import PASSWORD, USER, Broker, wait_until
 from differential.jvm import java_class
 from differential.management.client import TIMEOUT_MS, Reply
 from differential.management.scene import Cell, Scene, outcome
 from differential.part import Answer
+from support.broker import PASSWORD, USER, Broker, wait_until
 
 # The words in brackets stand for the ids of a second connection. It has one session, with a producer and a consumer of `@.q`.
 CONNECTION, SESSION, CONSUMER, REMOTE, OTHER_USER = "(connection)", "(session)", "(consumer)", "(remote address)", "other"

@@ -11,10 +11,10 @@ from typing import Any
 from proton import Message
 from proton.utils import BlockingConnection
 
-from broker import PASSWORD, USER, wait_until
 from differential.management.client import Reply
 from differential.management.scene import Cell, Scene, outcome
 from differential.part import Answer
+from support.broker import PASSWORD, USER, wait_until
 
 # Stands for the id of the message with the label `c`.
 ID = "(id)"

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
-from broker import wait_until
 from differential.management.attributes import ADD_HEADERS, QUEUE_OPTIONS, divert, read_all
 from differential.management.scene import Cell, Scene, outcome
 from differential.part import Answer
+from support.broker import wait_until
 
 ALL_OPTIONS = {key.replace("_", "-"): value for key, value in QUEUE_OPTIONS.items()}
 

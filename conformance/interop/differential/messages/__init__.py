@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from typing import Any
 
-from broker import acceptor_parameters, core_settings
 from differential.messages import amqp, core, mqtt, openwire, stomp
 from differential.messages.cell import HOUR_MS, WAIT_SECONDS, Cell, Client, stable
 from differential.messages.intended_bodies import BODY_DIFFERENCES
 from differential.messages.intended_headers import HEADER_DIFFERENCES
 from differential.part import Answer, Part, Run
+from support.broker import acceptor_parameters, core_settings
 
 ROUTES = ("plain", "paged", "diverted", "scheduled", "dead-lettered", "expired", "moved", "expiry-capped")
 BODIES = {"core": core.BODIES, "amqp": amqp.BODIES, "stomp": stomp.BODIES, "mqtt": mqtt.BODIES, "openwire": openwire.BODIES}

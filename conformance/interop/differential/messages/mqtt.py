@@ -4,9 +4,9 @@
 import queue
 from typing import Any
 
-import mqtt_client
 from differential.messages.cell import Cell
 from differential.part import Answer, Run
+from support import paho as mqtt_client
 
 BODIES = ("text", "bytes", "bare")
 

@@ -3,11 +3,11 @@
 
 from typing import Any
 
-from broker import PASSWORD, USER
 from differential.jvm import java_class
 from differential.messages import core
 from differential.messages.cell import OPENWIRE_ID, Cell
 from differential.part import Answer, Run
+from support.broker import PASSWORD, USER
 
 BODIES = core.BODIES
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from differential.messages.cell import WAIT_SECONDS, Cell, now_ms
 from differential.part import Answer, Run
-from raw_stomp import RawStomp
+from support.raw_stomp import RawStomp
 
 BODIES = ("text", "bytes", "bare")
 

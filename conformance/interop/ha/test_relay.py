@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the passive broker of a pair does with a new Core client under TLS. jms.py has the real clients."""
+
+import re
+import socket
+import ssl
+import struct
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from support.raw_core import CHANNEL, CREATE_SESSION, CREATE_SESSION_RESPONSE, FRAME_HEAD, VERSION, short_string
+from support.replicated_pair import ReplicatedPair
+
+SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
+SERVER = SAMPLES / "server-certificate.pem"
+TLS = f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};keyStorePassword=store-secret"
+SUBSCRIBE_TOPOLOGY, TOPOLOGY, DISCONNECT = 113, 122, 124
+CERTIFICATE_LOGIN = "certificates { org.apache.activemq.artemis.spi.core.security.jaas.ExternalCertificateLoginModule required; };\n"
+
+
+def with_tls(xml):
+    xml = re.sub(r"(<connector [^>]*>tcp://)127.0.0.1(:\d+)", rf"\1localhost\2?sslEnabled=true;trustStorePath={SERVER}", xml)
+    return xml.replace("protocols=CORE", f"{TLS};protocols=CORE", 1)
+
+
+def answers(port):
+    """The packets that a client gets which waits for the topology and then creates a session."""
+    context = ssl.create_default_context(cafile=SERVER)
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 30), server_hostname="localhost") as link, link.makefile("rb") as reader:
+        def write(kind, channel, body):
+            link.sendall(FRAME_HEAD.pack(FRAME_HEAD.size - 4 + len(body), kind, channel) + body)
+
+        link.sendall(b"ARTEMIS")
+        write(SUBSCRIBE_TOPOLOGY, 0, struct.pack(">?i", False, VERSION))
+        kinds = []
+        while not {CREATE_SESSION_RESPONSE, DISCONNECT} & set(kinds):
+            length, kind, _ = FRAME_HEAD.unpack(reader.read(FRAME_HEAD.size))
+            reader.read(length + 4 - FRAME_HEAD.size)
+            kinds.append(kind)
+            if len(kinds) == 1:
+                login = (b"\1" + short_string("a")) * 2
+                options = struct.pack(">i???i??", 102400, False, True, True, -1, False, False)
+                write(CREATE_SESSION, 1, short_string("s") + struct.pack(">qi", CHANNEL, VERSION) + login + options)
+        return kinds
+
+
+def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
+    with ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, with_tls)
+        assert answers(pair.backup.port("core"))[-1] == CREATE_SESSION_RESPONSE
+
+        pair.end(pair.backup, kill=False)
+        etc = pair.backup.instance / "etc"
+        with (etc / "login.config").open("a") as config:
+            config.write(CERTIFICATE_LOGIN)
+        (etc / "broker.xml").write_text((etc / "broker.xml").read_text().replace(TLS, f"{TLS};securityDomain=certificates"))
+        pair.rejoin(pair.backup)
+        assert answers(pair.backup.port("core")) == [TOPOLOGY, DISCONNECT]
+
+
+def test_a_tls_acceptor_beside_a_plain_connector_fails_the_handshake_while_passive(hind):
+    with ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, lambda xml: xml.replace("protocols=AMQP", f"{TLS};protocols=CORE,AMQP", 1))
+        assert answers(pair.primary.port("amqp"))[-1] == CREATE_SESSION_RESPONSE
+        with pytest.raises((ssl.SSLError, ConnectionError)):
+            answers(pair.backup.port("amqp"))
+        pair.fail_over(kill=False)
+        assert answers(pair.backup.port("amqp"))[-1] == CREATE_SESSION_RESPONSE

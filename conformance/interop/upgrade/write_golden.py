@@ -1,0 +1,463 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Writes the golden data of a format level with a given `hind` program. See conformance/golden/README.md.
+
+The expectations come from what this script sent, not from what the broker answers.
+"""
+
+import argparse
+import base64
+import json
+import shutil
+import struct
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+from support import raw_amqp, raw_core, raw_mqtt
+from support.broker import ACTIVE, PASSWORD, USER, Broker, free_offset, limit_time, wait_until
+from support.raw_mqtt import CONNACK, CONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, RawMqtt
+from support.raw_stomp import RawStomp
+
+GOLDEN = Path(__file__).resolve().parents[2] / "golden"
+IN_SYNC = "AMQ221024"
+WAITS_FOR_PEER = "waiting for the other broker"
+YEAR_2100 = 4102444800000
+NEVER = 0xFFFFFFFF
+Json = dict[str, Any]
+
+
+class Instance(Broker):
+    """A broker with the golden configuration, whose one port serves every protocol."""
+
+    def __init__(self, program: Path, offset: int, role: str = "", peer_offset: int = 0) -> None:
+        pair = (GOLDEN / "pair.xml").read_text() if role else ""
+        xml = (GOLDEN / "broker.xml").read_text().replace("@PAIR@", pair).replace("@ROLE@", role)
+        xml = xml.replace("@PORT@", str(61616 + offset)).replace("@PEER_PORT@", str(61616 + peer_offset))
+        super().__init__(program, ["--no-autotune"], offset=offset, configure=lambda _: xml)
+        self.ready = IN_SYNC if role == "backup" else ACTIVE
+
+    def port(self, name: str = "") -> int:
+        return int(super().port("core"))
+
+    def command(self, *words: str) -> str:
+        return subprocess.run([self.instance / "bin" / "artemis", *words], check=True, capture_output=True, text=True, timeout=60).stdout
+
+    def start_until(self, line: str) -> int:
+        """Starts the broker and waits for a log line. Returns where this run's log begins."""
+        mark = int(self.launch())
+        self.wait_for(line, mark)
+        return mark
+
+    def wait_for(self, line: str, mark: int) -> None:
+        wait_until(lambda: line in self.log_text(mark), 60, f"the log line {line}")
+
+    def save(self, folder: Path) -> None:
+        """Copies the data, without lock files and without the zero-filled journal files that wait for use."""
+        for path in sorted((self.instance / "data").rglob("*")):
+            if path.is_file() and "lock" not in path.name and path.read_bytes().strip(b"\0"):
+                assert str(self.home).encode() not in path.read_bytes(), f"{path} names a path of this machine"
+                copy = folder / path.relative_to(self.instance / "data")
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(path, copy)
+
+
+class Stomp(RawStomp):
+    """A connection whose commands wait for their receipts."""
+
+    def __init__(self, port: int) -> None:
+        super().__init__(port, 30)
+        self.connect()
+        self.messages: list[tuple[dict[str, str], bytes]] = []
+
+    def command(self, name: str, headers: dict[str, str], body: str = "") -> None:
+        lines = "".join(f"{header}:{value}\n" for header, value in headers.items())
+        self.send(f"{name}\n{lines}receipt:1\n\n{body}\0")
+        while (frame := self.frame()) and frame.command == "MESSAGE":
+            self.messages.append(frame[1:])
+        assert frame and frame.command == "RECEIPT", frame
+
+    def put(self, queue: str, body: str, headers: dict[str, str] | None = None) -> None:
+        self.command("SEND", {"destination": queue, "destination-type": "ANYCAST", "persistent": "true"} | (headers or {}), body)
+
+    def subscribe(self, queue: str, ack: str = "client-individual") -> None:
+        self.command("SUBSCRIBE", {"id": queue, "destination": queue, "subscription-type": "ANYCAST", "ack": ack})
+
+    def message(self) -> tuple[dict[str, str], bytes]:
+        return self.messages.pop(0) if self.messages else self.expect("MESSAGE")[1:]
+
+
+class Writer:
+    """Fills a broker, and collects the steps by which the test checks the result."""
+
+    def __init__(self, broker: Instance) -> None:
+        self.steps: list[Json] = []
+        self.held: list[RawMqtt] = []
+        self.connect(broker)
+
+    def connect(self, broker: Instance) -> None:
+        self.broker, self.port = broker, broker.port()
+        self.stomp = Stomp(self.port)
+        self.stomp.subscribe("answers", "auto")
+
+    def manage(self, resource: str, operation: str, *parameters: object) -> Any:
+        request = {"destination": "activemq.management", "reply-to": "answers"}
+        self.stomp.command("SEND", request | {"_AMQ_ResourceName": resource, "_AMQ_OperationName": operation}, json.dumps(parameters))
+        headers, body = self.stomp.message()
+        assert headers["_AMQ_OperationSucceeded"] == "true", (operation, body)
+        return json.loads(body)[0] if body else None
+
+    def create_queue(self, name: str, **options: object) -> None:
+        self.manage("broker", "createQueue", json.dumps({"name": name, "routing-type": "ANYCAST", "durable": True} | options))
+
+    def lose_consumer(self, queue: str, count: int, acknowledged: list[str]) -> None:
+        """Receives `count` messages, acknowledges some and drops the connection, which counts as a delivery of the others."""
+        with Stomp(self.port) as consumer:
+            consumer.subscribe(queue)
+            for headers, body in [consumer.message() for _ in range(count)]:
+                if body.decode() in acknowledged:
+                    consumer.command("ACK", {"id": headers["ack"]})
+        wait_until(lambda: self.manage(f"queue.{queue}", "getConsumerCount") == 0, 30, f"the end of the consumer of {queue}")
+
+    def expect_result(self, resource: str, operation: str, parameters: list[object], result: object) -> None:
+        self.steps.append({"manage": [resource, operation, parameters], "expect": result})
+
+    def expect_messages(self, protocol: str, queue: str, messages: list[Any]) -> None:
+        """The queue holds exactly these messages. The test consumes them with this protocol."""
+        self.expect_result(f"queue.{queue}", "getMessageCount", [], len(messages))
+        if messages:
+            self.steps.append({protocol: queue, "expect": messages})
+
+    def expect_bodies(self, queue: str, bodies: list[str]) -> None:
+        self.expect_messages("stomp", queue, [{"body": body} for body in bodies])
+
+    def expect_packets(self, packets: list[bytes], answers: list[Json]) -> None:
+        """An MQTT connection that sends these packets gets exactly these answers."""
+        self.steps.append({"mqtt": [packet.hex() for packet in packets], "expect": answers})
+
+    def save(self, file: Path, **facts: object) -> None:
+        head = "".join(f" {json.dumps(name)}: {json.dumps(value)},\n" for name, value in facts.items())
+        steps = ",\n".join(f"  {json.dumps(step, ensure_ascii=False)}" for step in self.steps)
+        file.write_text(f'{{\n{head} "steps": [\n{steps}\n ]\n}}\n', encoding="utf-8")
+
+
+def stomp_messages(writer: Writer) -> None:
+    headers = {"priority": "7", "expires": str(YEAR_2100), "correlation-id": "c-1", "colour": "grün"}
+    writer.stomp.put("stomp", "text: grün", headers)
+    writer.stomp.put("stomp", "bytes", {"content-length": "5"})
+    writer.stomp.put("stomp", "not persistent", {"persistent": "false"})
+    writer.expect_messages("stomp", "stomp", [headers | {"body": "text: grün", "persistent": "true"}, {"body": "bytes"}])
+
+
+def core_messages(writer: Writer) -> None:
+    values = {"boolean": True, "byte": -8, "short": 16, "int": 32, "long": 1 << 40, "float": 1.5, "double": 2.25, "string": "grün"}
+    typed = [{"type": kind, "key": f"a_{kind}", "value": json.dumps(value, ensure_ascii=False).strip('"')} for kind, value in values.items()]
+    url = f"tcp://127.0.0.1:{writer.port}?minLargeMessageSize=2048"
+    producer = ["producer", "--url", url, "--message-count", "1", "--destination"]
+    writer.broker.command(*producer, "core", "--message", "by Core", "--group", "g-1", "--properties", json.dumps(typed))
+    writer.broker.command(*producer, "core.large", "--message", "large by Core " * 100)
+    properties = {f"a_{kind}": value for kind, value in values.items()}
+    writer.expect_messages("core", "core", [{"body": "by Core", "durable": True, "properties": properties | {"_AMQ_GROUP_ID": "g-1"}}])
+    writer.expect_messages("stomp", "core.large", [{"body": {"$repeat": ["large by Core ", 100]}}])
+
+
+def amqp_messages(writer: Writer) -> None:
+    def section(code: int, value: bytes) -> bytes:
+        return bytes([0, 0x53, code]) + value
+
+    def mapping(entry: bytes) -> bytes:
+        return bytes([0xC1, len(entry) + 1, 2]) + entry
+
+    text, symbol = raw_amqp.text, raw_amqp.symbol
+    annotation = symbol("x-opt-origin") + text("golden")
+    head = raw_amqp.described(0x70, raw_amqp.truth(True)) + section(0x72, mapping(annotation))
+    properties = raw_amqp.described(0x73, text("id-1"), None, None, text("a subject")) + section(0x74, mapping(text("n") + raw_amqp.uint(7)))
+    value = properties + section(0x77, text("by AMQP")) + section(0x78, mapping(symbol("x-footer") + text("f")))
+    large = b"large by AMQP " * 200
+    data = properties + section(0x75, struct.pack(">BI", 0xB0, len(large)))
+    with raw_amqp.Link(writer.port) as link:
+        target = raw_amqp.described(raw_amqp.TARGET, text("amqp"), None, None, None, None, None, symbol("queue"))
+        link.say(raw_amqp.ATTACH, text("in"), raw_amqp.uint(0), raw_amqp.truth(False), None, None, raw_amqp.described(raw_amqp.SOURCE),
+                 target, None, None, raw_amqp.uint(0))
+        link.expect(raw_amqp.ATTACH)
+        link.expect_credit()
+        for number, bare in enumerate([value, data + large]):
+            # A message that arrives in one frame is never stored as a large one.
+            transfer = [raw_amqp.uint(0), raw_amqp.uint(number), bytes([0xA0, 1, number]), raw_amqp.uint(0), raw_amqp.truth(False)]
+            link.say(raw_amqp.TRANSFER, *transfer, raw_amqp.truth(True), payload=head + bare[:-1])
+            link.say(raw_amqp.TRANSFER, *transfer, raw_amqp.truth(False), payload=bare[-1:])
+            assert link.expect(raw_amqp.DISPOSITION)[0][4][0] == raw_amqp.ACCEPTED
+    # A broker must not change the bare message (AMQP 1.0, 3.2).
+    writer.expect_messages("amqp", "amqp", [{"$contains": [annotation.hex(), value.hex()]},
+                                            {"$contains": [annotation.hex(), data.hex(), {"$repeat": [b"large by AMQP ".hex(), 200]}]}])
+
+
+def large_body(writer: Writer) -> None:
+    """Longer than one chunk of a large message's file."""
+    writer.stomp.put("large", "0123456789" * 13200, {"content-length": "132000"})
+    writer.expect_messages("stomp", "large", [{"body": {"$repeat": ["0123456789", 13200]}}])
+
+
+def deliveries(writer: Writer) -> None:
+    for body in ["acknowledged", "delivered once"]:
+        writer.stomp.put("redelivered", body)
+    writer.lose_consumer("redelivered", 2, ["acknowledged"])
+    writer.stomp.put("redelivered", "new")
+    writer.expect_messages("stomp", "redelivered", [{"body": "delivered once", "redelivered": "true"}, {"body": "new", "redelivered": "false"}])
+    writer.stomp.put("delayed", "waits for its redelivery")
+    writer.lose_consumer("delayed", 1, [])
+    writer.stomp.put("scheduled", "waits for the year 2100", {"AMQ_SCHEDULED_TIME": str(YEAR_2100)})
+    for queue, body in [("delayed", "waits for its redelivery"), ("scheduled", "waits for the year 2100")]:
+        writer.expect_result(f"queue.{queue}", "getScheduledCount", [], 1)
+        writer.expect_result(f"queue.{queue}", "deliverScheduledMessages", [""], None)
+        writer.expect_bodies(queue, [body])
+
+
+def duplicate_ids(writer: Writer) -> None:
+    for queue in ["unique", "cleared"]:
+        writer.stomp.put(queue, "first", {"_AMQ_DUPL_ID": "d-1"})
+    writer.manage("address.cleared", "clearDuplicateIdCache")
+    for queue, bodies in [("unique", ["first"]), ("cleared", ["first", "second"])]:
+        writer.steps.append({"send": {"destination": queue, "_AMQ_DUPL_ID": "d-1"}, "body": "second"})
+        writer.expect_bodies(queue, bodies)
+
+
+def pages(writer: Writer) -> None:
+    bodies = [f"paged {number:02} " + "." * 40 for number in range(20)]
+    for body in bodies:
+        writer.stomp.put("paged.kept", body)
+    acknowledged = bodies[0:20:3]
+    writer.lose_consumer("paged.kept", len(bodies), acknowledged)
+    # These stay in a page that is still open, and so in the journal.
+    late = ["late 1", "late 2"]
+    for body in late:
+        writer.stomp.put("paged.kept", body)
+    left = [{"body": body, "redelivered": "true"} for body in bodies if body not in acknowledged]
+    writer.expect_messages("stomp", "paged.kept", left + [{"body": body, "redelivered": "false"} for body in late])
+    for body in bodies[:10]:
+        writer.stomp.put("paged.purged", body)
+    assert writer.manage("queue.paged.purged", "removeAllMessages") == 10
+    writer.expect_bodies("paged.purged", [])
+
+
+def xa_branches(writer: Writer) -> None:
+    """One branch is committed, one is committed by an operator, and two stay in doubt."""
+    def name(global_id: str) -> str:
+        return base64.urlsafe_b64encode(b"branch" + global_id.encode() + bytes([7, 0, 0, 0])).decode()
+
+    writer.create_queue("xa.out")
+    for global_id in ["committed", "heuristic", "to commit", "to roll back"]:
+        writer.stomp.put("xa.in", f"taken by {global_id}")
+        branch = raw_core.xid(7, global_id.encode(), b"branch")
+        session = raw_core.XaSession(writer.port, USER, PASSWORD)
+        session.start(branch)
+        session.consume_one("xa.in")
+        session.send("xa.out", f"sent by {global_id}")
+        session.prepare(branch)
+        if global_id == "committed":
+            session.commit(branch)
+        session.close()
+    assert writer.manage("broker", "commitPreparedTransaction", name("heuristic"))
+    writer.expect_result("broker", "listHeuristicCommittedTransactions", [], [name("heuristic")])
+    writer.expect_result("broker", "listPreparedTransactions", [], [{"$contains": [name(it)]} for it in ["to commit", "to roll back"]])
+    writer.expect_result("broker", "commitPreparedTransaction", [name("to commit")], True)
+    writer.expect_result("broker", "rollbackPreparedTransaction", [name("to roll back")], True)
+    writer.expect_bodies("xa.in", ["taken by to roll back"])
+    writer.expect_bodies("xa.out", ["sent by committed", "sent by heuristic", "sent by to commit"])
+
+
+def resources_and_settings(writer: Writer) -> None:
+    writer.create_queue("options", **{"filter-string": "colour = 'red'", "max-consumers": 3, "ring-size": 5, "last-value-key": "key"})
+    writer.manage("queue.options", "pause", True)
+    for operation, result in {"getFilter": "colour = 'red'", "getMaxConsumers": 3, "getRingSize": 5, "getLastValueKey": "key",
+                              "isPaused": True}.items():
+        writer.expect_result("queue.options", operation, [], result)
+    writer.stomp.put("deleted", "gone with its queue")
+    writer.manage("broker", "destroyQueue", "deleted", True, False)
+    writer.manage("broker", "deleteAddress", "deleted")
+    for operation in ["getQueueNames", "getAddressNames"]:
+        writer.expect_result("broker", operation, [], {"$lacks": "deleted"})
+    for match in ["set.#", "unset.#"]:
+        writer.manage("broker", "addAddressSettings", match, json.dumps({"maxDeliveryAttempts": 77}))
+    writer.manage("broker", "removeAddressSettings", "unset.#")
+    writer.expect_result("broker", "getAddressSettingsAsJSON", ["set.a"], {"maxDeliveryAttempts": 77})
+    writer.expect_result("broker", "getAddressSettingsAsJSON", ["unset.a"], {"maxDeliveryAttempts": None})
+    writer.manage("broker", "addSecuritySettings", "secured.#", "senders", *[""] * 7)
+    writer.expect_result("broker", "getRolesAsJSON", ["secured.a"], [{"name": "senders", "send": True, "consume": False}])
+    for queue in ["divert.from", "divert.to"]:
+        writer.create_queue(queue)
+    writer.manage("broker", "createDivert", "divert", "divert", "divert.from", "divert.to", True, None, None)
+    writer.steps.append({"send": {"destination": "divert.from"}, "body": "diverted"})
+    writer.expect_bodies("divert.from", [])
+    writer.expect_bodies("divert.to", ["diverted"])
+
+
+def mqtt_connect(client: str, version: int = 4, clean: bool = False, will: tuple[str, str] | None = None) -> bytes:
+    """A CONNECT without keep-alive. A session that is not clean never expires. A will is retained and has QoS 1."""
+    flags = 0xC0 | (2 if clean else 0) | (0x2C if will else 0)
+    properties = raw_mqtt.written({} if clean else {raw_mqtt.SESSION_EXPIRY: NEVER}) if version == 5 else b""
+    texts = [client, *(will or ()), USER, PASSWORD]
+    head = raw_mqtt.text("MQIsdp" if version == 3 else "MQTT") + bytes([version, flags, 0, 0])
+    return bytes(raw_mqtt.packet(CONNECT, head + properties + b"".join(map(raw_mqtt.text, texts))))
+
+
+def mqtt_client(writer: Writer, client: str, version: int = 4, clean: bool = False, will: tuple[str, str] | None = None) -> RawMqtt:
+    """A client that stays connected until the broker ends."""
+    connection = RawMqtt(writer.port, version, 30)
+    connection.send(mqtt_connect(client, version, clean, will))
+    assert connection.expect(CONNACK).reason == 0
+    writer.held.append(connection)
+    return connection
+
+
+def publish(client: RawMqtt, topic: str, payload: str, qos: int = 1, retain: bool = False, **properties: str) -> None:
+    client.publish(topic, payload, qos, retain=retain, **properties)
+    client.expect(PUBACK if qos == 1 else PUBREC)
+    if qos == 2:
+        client.answer(PUBREL, 1)
+        client.expect(PUBCOMP)
+
+
+def mqtt_sessions(writer: Writer) -> None:
+    publisher, reader = mqtt_client(writer, "publisher", 5, clean=True), mqtt_client(writer, "reader")
+    for topic in ["news/+", "unwanted"]:
+        reader.subscribe(topic, 2)
+    reader.send(raw_mqtt.packet(UNSUBSCRIBE, b"\0\2" + raw_mqtt.text("unwanted"), 2))
+    reader.expect(UNSUBACK)
+    ids = {}
+    for payload, qos in [("completed", 2), ("received", 2), ("in flight", 1)]:
+        publish(publisher, "news/a", payload, qos)
+        ids[payload] = reader.expect(PUBLISH).id
+        if qos == 2:
+            reader.answer(PUBREC, ids[payload])
+            reader.expect(PUBREL)
+        if payload == "completed":
+            reader.answer(PUBCOMP, ids[payload])
+    leave(reader)
+    publish(publisher, "news/b", "queued")
+    publish(publisher, "unwanted", "not subscribed")
+    # QoS 2 from the client: id 1 is released, id 9 is not.
+    sender = mqtt_client(writer, "sender", 3)
+    publish(sender, "nobody", "released", 2)
+    sender.publish("news/c", "exactly once", 2, 9)
+    sender.expect(PUBREC)
+    again = raw_mqtt.packet(PUBLISH, raw_mqtt.text("news/c") + b"\0\x09exactly once", 0x0C)
+    writer.expect_packets([mqtt_connect("sender", 3), again], [{"kind": CONNACK}, {"kind": PUBREC, "id": 9}])
+    writer.expect_result("queue.reader.news.*", "getMessageCount", [], 3)
+    writer.expect_packets([mqtt_connect("reader")], [
+        {"kind": CONNACK, "present": True}, {"kind": PUBREL, "id": ids["received"]},
+        {"topic": "news/a", "payload": "in flight", "qos": 1, "dup": True, "id": ids["in flight"]},
+        {"topic": "news/b", "payload": "queued", "qos": 1, "dup": False}, {"topic": "news/c", "payload": "exactly once", "qos": 2}])
+    for clean in [False, True]:
+        leave(mqtt_client(writer, "ended", clean=clean))
+    writer.expect_packets([mqtt_connect("ended")], [{"kind": CONNACK, "present": False}])
+
+
+def leave(client: RawMqtt) -> None:
+    client.send(raw_mqtt.packet(raw_mqtt.DISCONNECT))
+    assert client.closed()
+
+
+def mqtt_5_properties(writer: Writer) -> None:
+    reader = mqtt_client(writer, "reader5", 5)
+    subscription_id = b"\x0b\x2a"
+    reader.send(raw_mqtt.packet(SUBSCRIBE, b"\0\1\2" + subscription_id + raw_mqtt.text("five") + b"\1", 2))
+    reader.expect(raw_mqtt.SUBACK)
+    leave(reader)
+    # Content type, response topic and correlation data.
+    values = {3: "text/plain", 8: "answers/five", 9: "c-1"}
+    publish(mqtt_client(writer, "publisher5", 5, clean=True), "five", "by MQTT 5", 1, False, **{f"p{key}": it for key, it in values.items()})
+    properties = [subscription_id.hex()] + [(bytes([key]) + raw_mqtt.text(value)).hex() for key, value in values.items()]
+    writer.expect_packets([mqtt_connect("reader5", 5)], [
+        {"kind": CONNACK, "present": True}, {"topic": "five", "payload": "by MQTT 5", "properties": {"$contains": properties}}])
+
+
+def expect_retained(writer: Writer, topic: str, payload: str | None) -> None:
+    subscribe = raw_mqtt.packet(SUBSCRIBE, b"\0\1" + raw_mqtt.text(topic) + b"\1", 2)
+    retained = [{"topic": topic, "payload": payload, "retain": True}] if payload else []
+    writer.expect_packets([mqtt_connect("watcher", clean=True), subscribe], [{"kind": CONNACK}, {"kind": raw_mqtt.SUBACK}, *retained])
+
+
+def retained_and_wills(writer: Writer, level: int) -> None:
+    publisher = mqtt_client(writer, "retainer", clean=True)
+    for topic, payloads in [("state/kept", ["replaced", "current"]), ("state/cleared", ["cleared", ""])]:
+        for payload in payloads:
+            publish(publisher, topic, payload, retain=True)
+        expect_retained(writer, topic, payloads[-1])
+    # The builds of level 1 do not store the will of a clean session.
+    for client, clean in [("persistent", False), ("clean", True)][:level]:
+        mqtt_client(writer, client, clean=clean, will=(f"will/{client}", "offline"))
+        expect_retained(writer, f"will/{client}", "offline")
+
+
+def write_single(program: Path, folder: Path, level: int) -> None:
+    """A broker that was restarted once and then killed with clients connected."""
+    with Instance(program, free_offset()) as broker:
+        writer = Writer(broker)
+        parts: list[Callable[[Writer], None]] = [core_messages, amqp_messages, large_body, duplicate_ids, resources_and_settings]
+        for part in parts:
+            part(writer)
+        assert broker.stop() == 0
+        broker.start()
+        writer.connect(broker)
+        for part in [stomp_messages, deliveries, pages, xa_branches, mqtt_sessions, mqtt_5_properties]:
+            part(writer)
+        retained_and_wills(writer, level)
+        broker.kill9()
+        broker.save(folder / "single")
+        writer.save(folder / "single.json")
+
+
+def write_pair(program: Path, folder: Path) -> None:
+    """A pair that was split by a forced activation, has merged, and was stopped backup first."""
+    def fill(writer: Writer, label: str) -> list[str]:
+        bodies = [f"{label} {number} " + "." * 200 for number in range(4)]
+        for body in bodies:
+            writer.stomp.put("paged.pair", body)
+        writer.stomp.put("large", f"{label} " * 400)
+        return bodies
+
+    first, second = free_offset(), free_offset()
+    with Instance(program, first, "primary", second) as primary, Instance(program, second, "backup", first) as backup:
+        writer = Writer(primary)
+        node_id = writer.manage("broker", "getNodeID")
+        common = fill(writer, "common")
+        backup.kill9()
+        of_primary = fill(writer, "primary")
+        primary.kill9()
+        mark = backup.start_until(WAITS_FOR_PEER)
+        backup.command("activation", "force", "--node-id", node_id)
+        backup.wait_for(ACTIVE, mark)
+        writer.connect(backup)
+        of_backup = fill(writer, "backup")
+        mark = len(backup.log_text().encode())
+        primary.launch()
+        backup.wait_for(IN_SYNC, mark)
+        assert "merged from" in primary.log_text(), "the primary has the higher epoch, so the backup should have yielded"
+        assert backup.stop() == 0
+        assert primary.stop() == 0
+        writer.expect_result("broker", "getNodeID", [], node_id)
+        writer.expect_bodies("paged.pair", common + of_primary + of_backup)
+        writer.expect_messages("stomp", "large", [{"body": {"$repeat": [f"{label} ", 400]}} for label in ["common", "primary", "backup"]])
+        primary.save(folder / "primary")
+        backup.save(folder / "backup")
+        writer.save(folder / "pair.json", node_id=node_id)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
+    parser.add_argument("--level", required=True, type=int, help="the format level that this program writes")
+    parser.add_argument("--into", type=Path, help="a new folder (default: conformance/golden/level-LEVEL)")
+    options = parser.parse_args()
+    folder = options.into or GOLDEN / f"level-{options.level}"
+    if (folder / "single").exists():
+        parser.error(f"{folder} has data already. Golden data is never rewritten; name another folder with --into.")
+    limit_time(300)
+    write_single(options.hind, folder, options.level)
+    write_pair(options.hind, folder)
+
+
+if __name__ == "__main__":
+    main()
