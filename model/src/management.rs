@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Management without a session: what the web server asks of the node, and the node's answers.
 
+#[doc(hidden)]
+pub mod declaration;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
 

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use hind_model::json::Json;
 
 use super::facts::{AcceptorFacts, LockState, NodeRequest};
+use super::handler::{Handler, operation};
 use super::host::HostRequest;
-use super::operation::{Attribute, Call, Operation, Outcome};
+use super::operation::{Attribute, Call, Outcome};
 use crate::failure::Failure;
 use crate::routing::notification::FACTORY;
 
@@ -38,22 +39,12 @@ pub(super) const ATTRIBUTES: &[Attribute<AcceptorFacts>] = &[
 ];
 
 /// The operations of an acceptor.
-pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
-    Operation {
-        name: "start",
-        takes: &[],
-        does: |call, place, _| call.start_acceptor(place),
-    },
-    Operation {
-        name: "stop",
-        takes: &[],
-        does: |call, place, _| call.stop_acceptor(place),
-    },
-    Operation {
-        name: "reload",
-        takes: &[],
-        does: |call, place, _| call.ask_host(HostRequest::ReloadAcceptor(call.acceptor(place)?)),
-    },
+pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
+    operation("start", |call, place, _| call.start_acceptor(place)),
+    operation("stop", |call, place, _| call.stop_acceptor(place)),
+    operation("reload", |call, place, _| {
+        call.ask_host(HostRequest::ReloadAcceptor(call.acceptor(place)?))
+    }),
 ]];
 
 /// The parameters of an acceptor, by name.

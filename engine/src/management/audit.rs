@@ -3,14 +3,19 @@
 
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
+use hind_model::management::declaration::notes_on;
 
 use super::request::{Ask, Request};
 use crate::audit::AuditLogger::{Base, Resource};
 use crate::context::Context;
 use crate::turn::Turn;
 
-/// One line per method: its name, Artemis's audit id, and the text.
-const METHODS: &str = include_str!("audit.tsv");
+/// The attributes whose reading by name, not only by getter, has an audit line; and their getters.
+const AUDITED_BY_NAME: [(&str, &str); 3] = [
+    ("consumersBeforeDispatch", "getConsumersBeforeDispatch"),
+    ("delayBeforeDispatch", "getDelayBeforeDispatch"),
+    ("lastValueKey", "getLastValueKey"),
+];
 
 /// How a request ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -160,10 +165,8 @@ fn created_queue<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
 
 /// The audit id and text of a method, if Artemis has one for it.
 fn audit_entry(method: &str) -> Option<(u32, &'static str)> {
-    let mut lines = METHODS.lines();
-    let line = lines.find_map(|line| line.strip_prefix(method)?.strip_prefix('\t'))?;
-    let (number, words) = line.split_once('\t')?;
-    Some((number.parse().ok()?, words))
+    let by_name = AUDITED_BY_NAME.iter().find(|(name, _)| *name == method);
+    notes_on(by_name.map_or(method, |(_, getter)| getter)).find_map(|notes| notes.audit)
 }
 
 #[cfg(test)]
@@ -171,14 +174,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_line_of_the_table_can_be_found() {
-        let methods = METHODS.lines().skip(1);
-        let names = methods.filter_map(|line| line.split('\t').next());
-        for name in names {
-            let (number, words) = audit_entry(name).expect(name);
-            assert!((601_000..602_000).contains(&number), "{name}: {number}");
-            assert!(words.starts_with("is "), "{name}: {words}");
-        }
+    fn a_method_is_audited_under_its_declared_id() {
+        let ids = AUDITED_BY_NAME.map(|(name, _)| audit_entry(name).map(|(id, _)| id));
+        assert_eq!(ids, [601_744, 601_745, 601_743].map(Some));
         assert_eq!(audit_entry("create"), None);
         assert_eq!(
             audit_entry("destroyQueue"),

@@ -8,7 +8,8 @@ use hind_model::ha::cluster::Peers;
 use hind_model::json::Json;
 use hind_model::settings::{ADD_HEADERS, BridgeDeployment};
 
-use super::operation::{Attribute, Call, Look, Operation, Outcome};
+use super::handler::{Handler, operation};
+use super::operation::{Attribute, Call, Look, Outcome};
 use crate::bridge::{Bridge, BridgeId, Control, Target, group_name, static_connectors};
 use crate::context::outgoing::Forwarded;
 use crate::failure::Failure;
@@ -71,27 +72,19 @@ pub(super) const ATTRIBUTES: &[Attribute<Bridge>] = &[
 ];
 
 /// The operations of a Core bridge.
-pub(super) const OPERATIONS: &[&[Operation<BridgeId>]] = &[&[
-    Operation {
-        name: "start",
-        takes: &[],
-        does: |call, id, _| call.control_bridge(id, Control::Started),
-    },
-    Operation {
-        name: "stop",
-        takes: &[],
-        does: |call, id, _| call.control_bridge(id, Control::Stopped),
-    },
-    Operation {
-        name: "pause",
-        takes: &[],
-        does: |call, id, _| call.pause_bridge(id, Control::Paused),
-    },
-    Operation {
-        name: "resume",
-        takes: &[],
-        does: |call, id, _| call.pause_bridge(id, Control::Started),
-    },
+pub(super) const OPERATIONS: &[&[Handler<BridgeId>]] = &[&[
+    operation("start", |call, id, _| {
+        call.control_bridge(id, Control::Started)
+    }),
+    operation("stop", |call, id, _| {
+        call.control_bridge(id, Control::Stopped)
+    }),
+    operation("pause", |call, id, _| {
+        call.pause_bridge(id, Control::Paused)
+    }),
+    operation("resume", |call, id, _| {
+        call.pause_bridge(id, Control::Started)
+    }),
 ]];
 
 const fn get(getter: &'static str, read: fn(Look<'_, Bridge>) -> Json) -> Attribute<Bridge> {

@@ -8,8 +8,9 @@ use hind_model::ha::cluster::BroadcastGroup;
 use hind_model::json::Json;
 
 use super::bridge::{limit, millis};
+use super::handler::{Handler, operation};
 use super::host::HostRequest;
-use super::operation::{Attribute, Call, Look, Operation, Outcome};
+use super::operation::{Attribute, Call, Look, Outcome};
 
 /// The attributes of a broadcast group.
 pub(super) const ATTRIBUTES: &[Attribute<BroadcastGroup>] = &[
@@ -31,17 +32,9 @@ pub(super) const ATTRIBUTES: &[Attribute<BroadcastGroup>] = &[
 ];
 
 /// The operations of a broadcast group, by its index.
-pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
-    Operation {
-        name: "start",
-        takes: &[],
-        does: |call, index, _| call.switch_broadcast(index, true),
-    },
-    Operation {
-        name: "stop",
-        takes: &[],
-        does: |call, index, _| call.switch_broadcast(index, false),
-    },
+pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
+    operation("start", |call, index, _| call.switch_broadcast(index, true)),
+    operation("stop", |call, index, _| call.switch_broadcast(index, false)),
 ]];
 
 const fn get(

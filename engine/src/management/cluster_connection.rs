@@ -7,7 +7,8 @@ use hind_model::ha::cluster::ClusterConnection;
 use hind_model::json::Json;
 
 use super::bridge::{connector_names, limit, metrics, millis, state};
-use super::operation::{Attribute, Call, Look, Operation, Outcome, Type};
+use super::handler::{Handler, operation};
+use super::operation::{Attribute, Call, Look, Outcome};
 use crate::bridge::{Bridge, group_name};
 use crate::context::outgoing::Forwarded;
 
@@ -55,28 +56,20 @@ pub(super) const ATTRIBUTES: &[Attribute<ClusterConnection>] = &[
 ];
 
 /// The operations of a cluster connection, by its index.
-pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
-    Operation {
-        name: "start",
-        takes: &[],
-        does: |call, index, _| call.switch_cluster_connection(index, true),
-    },
-    Operation {
-        name: "stop",
-        takes: &[],
-        does: |call, index, _| call.switch_cluster_connection(index, false),
-    },
-    Operation {
-        name: "getBridgeMetrics",
-        takes: &[Type::Text],
-        does: |call, index, with| {
-            let node = with.name(0)?;
-            let mut all = call.bridges.to_members();
-            let found = all.find(|(_, _, it)| it.index == index && it.member.node_id == node);
-            let found = found.map(|(_, bridge, _)| bridge.forwarded(&call.router.cx));
-            Ok(found.map_or(Json::Null, metrics))
-        },
-    },
+pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
+    operation("start", |call, index, _| {
+        call.switch_cluster_connection(index, true)
+    }),
+    operation("stop", |call, index, _| {
+        call.switch_cluster_connection(index, false)
+    }),
+    operation("getBridgeMetrics", |call, index, with| {
+        let node = with.name(0)?;
+        let mut all = call.bridges.to_members();
+        let found = all.find(|(_, _, it)| it.index == index && it.member.node_id == node);
+        let found = found.map(|(_, bridge, _)| bridge.forwarded(&call.router.cx));
+        Ok(found.map_or(Json::Null, metrics))
+    }),
 ]];
 
 const fn get(

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The management API, reached by messages to the management address (manual, chapter Management).
 //!
-//! A request names a resource and one of its operations or attributes. Each kind of resource has tables of these, in the
-//! modules `broker`, `address`, `queue` and so on. [`request`] decodes requests and encodes replies; `view` has
+//! A request names a resource and one of its operations or attributes. They are declared in
+//! `model/src/management/members.txt`; their handlers are in the modules `broker`, `address`, `queue` and so on.
+//! [`request`] decodes requests and encodes replies; `view` has
 //! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns; [`query`] serves
 //! the web server from the same tables.
 
 mod acceptor;
 mod address;
+#[cfg(test)]
+mod agreement;
 mod audit;
 mod bridge;
 mod broadcast_group;
@@ -18,10 +21,9 @@ pub(crate) mod details;
 mod divert;
 mod explain;
 pub mod facts;
+mod handler;
 pub mod host;
 mod html;
-#[cfg(test)]
-mod mbean_table;
 mod message;
 mod metrics;
 pub mod operation;
@@ -35,7 +37,6 @@ mod runtime_settings;
 mod sampler;
 mod send;
 pub mod stored;
-mod unsupported;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

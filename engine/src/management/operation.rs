@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The types of the management tables. Each resource has a table of [`Operation`]s and one of [`Attribute`]s.
+//! What the handlers of operations and the readers of [`Attribute`]s work with.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ use crate::turn::Turn;
 
 pub use crate::failure::Failure;
 
-/// The start of a failure of [`Arguments`]. They do not know their operation, so [`Operation::call`] adds its name.
-const INVALID_PARAMETER: &str = "invalid parameter";
+/// The start of a failure of [`Arguments`]. They do not know their operation, so its handler adds the name.
+pub(super) const INVALID_PARAMETER: &str = "invalid parameter";
 
 /// The result of an operation; `null` if it returns nothing.
 pub type Outcome = Result<Json, Failure>;
@@ -42,7 +42,19 @@ pub enum Type {
 }
 
 impl Type {
-    fn fits(self, parameter: &Json) -> bool {
+    /// The type that stands for a Java type.
+    pub(super) fn of_java(name: &str) -> Self {
+        match name {
+            "String" => Self::Text,
+            "int" | "Integer" | "long" | "Long" | "double" => Self::Number,
+            "boolean" | "Boolean" => Self::Flag,
+            "Map" => Self::Map,
+            "Object[]" => Self::List,
+            _ => panic!("no parameter can have the type {name}"),
+        }
+    }
+
+    pub(super) fn fits(self, parameter: &Json) -> bool {
         match self {
             _ if *parameter == Json::Null => true,
             Self::Text => matches!(parameter, Json::Text(_)),
@@ -197,6 +209,7 @@ impl<T: ?Sized> Clone for Look<'_, T> {
 impl<T: ?Sized> Copy for Look<'_, T> {}
 
 /// One operation of a resource `T`.
+#[deprecated(note = "the engine takes signatures from their declarations in hind_model")]
 #[derive(Debug)]
 pub struct Operation<T: 'static> {
     /// Its name. Several may share it: the number and types of the parameters decide.
@@ -205,19 +218,6 @@ pub struct Operation<T: 'static> {
     pub takes: &'static [Type],
     /// Its implementation.
     pub does: fn(&mut Call<'_, '_>, T, Arguments<'_>) -> Outcome,
-}
-
-impl<T> Operation<T> {
-    /// Runs the operation on a resource.
-    pub(super) fn call(&self, call: &mut Call<'_, '_>, on: T, parameters: &[Json]) -> Outcome {
-        let outcome = (self.does)(call, on, Arguments(parameters));
-        outcome.map_err(|failure| match &failure.0 {
-            Some(why) if why.starts_with(INVALID_PARAMETER) => {
-                Failure::new(format!("Cannot call {}: {why}", self.name))
-            }
-            _ => failure,
-        })
-    }
 }
 
 /// One attribute of a resource `T`.
@@ -251,21 +251,6 @@ const fn is_same(one: &[u8], other: &[u8]) -> bool {
         place += 1;
     }
     place == one.len() && place == other.len()
-}
-
-/// Finds the operation of that name that takes these parameters.
-pub(crate) fn find<T>(
-    tables: &[&'static [Operation<T>]],
-    name: &str,
-    parameters: &[Json],
-) -> Option<&'static Operation<T>> {
-    let mut operations = tables.iter().flat_map(|table| table.iter());
-    operations.find(|operation| {
-        let fits = |(of, parameter): (&Type, &Json)| of.fits(parameter);
-        operation.name == name
-            && operation.takes.len() == parameters.len()
-            && operation.takes.iter().zip(parameters).all(fits)
-    })
 }
 
 /// Finds an attribute.

@@ -3,14 +3,15 @@
 
 use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
+use hind_model::management::Kind;
 use hind_model::security::permissions::Permission;
 
-use super::operation::{Attribute, Call, Lookup, Operation, Outcome, attribute, find};
+use super::handler::{Handler, find, no_operation};
+use super::operation::{Attribute, Call, Lookup, Outcome, attribute};
 use super::query::is_view;
 use super::request::{Ask, Request};
 use super::{
     acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
-    unsupported,
 };
 use crate::address::registry::Address;
 use crate::bridge::BridgeId;
@@ -82,10 +83,9 @@ impl Call<'_, '_> {
                 self.invoke(resource, operation, parameters)
             }
             Ask::Attribute(attribute) => {
-                let mut getters = queue::GETTERS.iter();
                 if let Some(Resource::Queue(id)) = resource
-                    && let Some(getter) = getters.find(|it| Lookup::Name(attribute).is(it.name))
-                    && self.may_call(name, getter.name).is_ok()
+                    && let Some(getter) = queue::getter(Lookup::Name(attribute))
+                    && self.may_call(name, getter.signatures.name).is_ok()
                 {
                     return getter.call(self, id, &[]);
                 }
@@ -120,18 +120,25 @@ impl Call<'_, '_> {
         name: &str,
         parameters: &[Json],
     ) -> Outcome {
+        let call = (name, parameters);
         let found = match resource {
-            Resource::Broker => self.run(broker::OPERATIONS, (), name, parameters),
-            Resource::Address(id) => self.run(address::OPERATIONS, id, name, parameters),
-            Resource::Queue(id) => self.run(queue::OPERATIONS, id, name, parameters),
-            Resource::Acceptor(place) => self.run(acceptor::OPERATIONS, place, name, parameters),
+            Resource::Broker => self.run(Kind::Broker, broker::OPERATIONS, (), call),
+            Resource::Address(id) => self.run(Kind::Address, address::OPERATIONS, id, call),
+            Resource::Queue(id) => match queue::getter(Lookup::Getter(name)) {
+                Some(getter) if parameters.is_empty() => Some(getter.call(self, id, &[])),
+                _ => self.run(Kind::Queue, queue::OPERATIONS, id, call),
+            },
+            Resource::Acceptor(at) => self.run(Kind::Acceptor, acceptor::OPERATIONS, at, call),
             Resource::Divert(_) => None,
-            Resource::Bridge(id) => self.run(bridge::OPERATIONS, id, name, parameters),
-            Resource::ClusterConnection(place) => {
-                self.run(cluster_connection::OPERATIONS, place, name, parameters)
-            }
-            Resource::BroadcastGroup(place) => {
-                self.run(broadcast_group::OPERATIONS, place, name, parameters)
+            Resource::Bridge(id) => self.run(Kind::Bridge, bridge::OPERATIONS, id, call),
+            Resource::ClusterConnection(at) => self.run(
+                Kind::ClusterConnection,
+                cluster_connection::OPERATIONS,
+                at,
+                call,
+            ),
+            Resource::BroadcastGroup(at) => {
+                self.run(Kind::BroadcastGroup, broadcast_group::OPERATIONS, at, call)
             }
         };
         let asked = || {
@@ -142,18 +149,18 @@ impl Call<'_, '_> {
             None if parameters.is_empty() => asked(),
             found => found,
         };
-        found.unwrap_or_else(|| Err(unsupported::failure(name, parameters.len())))
+        found.unwrap_or_else(|| Err(no_operation(name, parameters.len())))
     }
 
     fn run<T>(
         &mut self,
-        tables: &[&'static [Operation<T>]],
+        kind: Kind,
+        tables: &[&'static [Handler<T>]],
         on: T,
-        name: &str,
-        parameters: &[Json],
+        (name, parameters): (&str, &[Json]),
     ) -> Option<Outcome> {
-        let operation = find(tables, name, parameters)?;
-        Some(operation.call(self, on, parameters))
+        let handler = find(kind, tables, name, parameters)?;
+        Some(handler.call(self, on, parameters))
     }
 
     /// The getter and the value of an attribute, if there is one of that name.

@@ -3,19 +3,9 @@
 
 use hind_config::access::Command;
 use hind_model::json::Json;
+use hind_model::management::declaration::notes_on;
 
 use crate::mbean::class::{Class, Operation};
-
-/// Hind's own operations, each with the one of Artemis that shows or changes the same. Rules that were written for Artemis
-/// cannot name them, and must neither hide them from a reader nor let them get past a restriction.
-const COUNTERPARTS: [(&str, &str); 6] = [
-    ("browseMessage", "browse"),
-    ("browseMessages", "browse"),
-    ("countMessagesByOrigin", "countMessages"),
-    ("deleteMqttSession", "destroyQueue"),
-    ("explainQueue", "listQueues"),
-    ("listMqttSessions", "listSessions"),
-];
 
 /// One use of an attribute or operation.
 #[derive(Debug)]
@@ -31,10 +21,11 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// The method of Artemis whose rules apply to this one.
+    /// The method of Artemis whose rules apply to this one. Rules that were written for Artemis cannot name Hind's own
+    /// operations, and must neither hide them from a reader nor let them get past a restriction.
     pub fn counterpart(&self) -> &str {
-        let found = COUNTERPARTS.iter().find(|(own, _)| *own == self.method);
-        found.map_or(&self.method, |(_, theirs)| theirs)
+        let found = notes_on(&self.method).find_map(|notes| notes.counterpart);
+        found.unwrap_or(&self.method)
     }
 
     /// The reading of an attribute.

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The attributes and operations of each kind of MBean with their Java types, read from `members.txt` at the first use.
+//! The attributes and operations of each kind of MBean with their Java types, built from their declarations at the first use.
 
 use std::sync::LazyLock;
 
 use hind_model::json::Json;
-use hind_model::management::Kind;
+use hind_model::management::{Kind, declaration};
 
-static CLASSES: LazyLock<Vec<Class>> = LazyLock::new(|| parse(include_str!("members.txt")));
+static CLASSES: LazyLock<Vec<Class>> = LazyLock::new(|| {
+    let platform = declaration::parse(include_str!("platform.txt"));
+    let all = declaration::classes().iter().chain(&platform);
+    all.map(Class::declared_by).collect()
+});
 
 /// A Java type, by its simple name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -97,21 +101,12 @@ pub struct Class {
 impl Class {
     /// The class of a kind of resource.
     pub fn of(kind: Kind) -> &'static Self {
-        Self::named(match kind {
-            Kind::Broker => "Broker",
-            Kind::Address => "Address",
-            Kind::Queue => "Queue",
-            Kind::Acceptor => "Acceptor",
-            Kind::Divert => "Divert",
-            Kind::Bridge => "Bridge",
-            Kind::ClusterConnection => "ClusterConnection",
-            Kind::BroadcastGroup => "BroadcastGroup",
-        })
+        Self::named(declaration::Class::of(kind).kind)
     }
 
     pub(crate) fn named(kind: &str) -> &'static Self {
         let class = CLASSES.iter().find(|class| class.kind == kind);
-        class.expect("members.txt has a section for each kind")
+        class.expect("each kind is declared")
     }
 
     /// The attribute of that name.
@@ -127,55 +122,63 @@ impl Class {
             .collect()
     }
 
-    fn add(&mut self, line: &'static str) {
-        if let Some((of, names)) = line.split_once(": ") {
-            self.attributes
-                .extend(names.split(' ').map(|name| Attribute {
-                    name: name.trim_end_matches('='),
-                    of: Type(of),
-                    is_writable: name.ends_with('='),
-                }));
-            return;
-        }
-        let mut words = line
-            .split(['-', ' ', '(', ',', ')'])
-            .filter(|it| !it.is_empty());
-        let (result, name) = words.next().zip(words.next()).expect("a type and a name");
-        let mut parameters = Vec::new();
-        for word in words {
-            match (word, self.operations.last()) {
-                ("...", Some(above)) => parameters.extend(&above.parameters),
-                _ => {
-                    let (name, of) = word.split_once(':').unwrap_or((word, "String"));
-                    parameters.push((name, Type(of)));
-                }
-            }
-        }
-        self.operations.push(Operation {
-            name,
-            parameters,
-            result: Type(result),
-            is_supported: !line.starts_with('-'),
+    /// In JMX a setter is no operation: it makes its attribute writable.
+    fn declared_by(class: &declaration::Class) -> Self {
+        let attributes = class.attributes.iter().map(|it| Attribute {
+            name: it.name,
+            of: Type(it.of),
+            is_writable: false,
         });
+        let (mut attributes, mut operations) = (Vec::from_iter(attributes), Vec::new());
+        for declared in class.operations.iter().filter(|it| !it.notes.is_internal) {
+            let set = declared.name.strip_prefix("set");
+            if let Some(attribute) = attributes.iter_mut().find(|it| Some(it.name) == set) {
+                attribute.is_writable = true;
+                continue;
+            }
+            let parameters = declared.parameters.iter();
+            operations.push(Operation {
+                name: declared.name,
+                parameters: parameters.map(|(name, of)| (*name, Type(of))).collect(),
+                result: Type(declared.result),
+                is_supported: declared.notes.refusal.is_none(),
+            });
+        }
+        Self {
+            kind: class.kind,
+            java_name: class.java_name,
+            attributes,
+            operations,
+        }
     }
 }
 
-fn parse(table: &'static str) -> Vec<Class> {
-    let mut classes = Vec::new();
-    for line in table
-        .lines()
-        .filter(|it| !it.is_empty() && !it.starts_with('#'))
-    {
-        let header = line.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
-        match header.and_then(|header| header.split_once(' ')) {
-            Some((kind, java_name)) => classes.push(Class {
-                kind,
-                java_name,
-                attributes: Vec::new(),
-                operations: Vec::new(),
-            }),
-            None => classes.last_mut().expect("a header comes first").add(line),
-        }
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn setters_and_internal_operations_are_no_operations_of_an_mbean() {
+        let broker = Class::of(Kind::Broker);
+        let is_writable = |name| broker.attribute(name).map(|it| it.is_writable);
+        assert_eq!(is_writable("MessageCounterMaxDayCount"), Some(true));
+        assert_eq!(is_writable("Name"), Some(false));
+        assert!(broker.overloads("setMessageCounterMaxDayCount").is_empty());
+        assert!(broker.overloads("sendQueueInfoToQueue").is_empty());
+        assert!(!broker.overloads("freezeReplication")[0].is_supported);
+        assert!(Class::named("Runtime").attribute("Pid").is_some());
     }
-    classes
+
+    /// The engine's test covers the attributes that have a handler.
+    #[test]
+    fn the_configuration_supplies_every_attribute_that_is_declared_as_configured() {
+        let xml = r#"<configuration xmlns="urn:activemq"><core xmlns="urn:activemq:core"/></configuration>"#;
+        let loaded = hind_config::load("broker.xml", &mut |_| Ok(xml.to_owned()), &|_| None);
+        let settings = loaded.expect("a valid file").settings;
+        let supplied = settings.node().engine.management.configuration;
+        let declared = declaration::Class::of(Kind::Broker).attributes.iter();
+        let missing =
+            declared.filter(|it| it.notes.is_configured && !supplied.contains_key(&it.getter));
+        assert_eq!(Vec::from_iter(missing.map(|it| it.name)), [""; 0]);
+    }
 }

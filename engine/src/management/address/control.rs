@@ -4,32 +4,31 @@
 use hind_model::id::AddressId;
 use hind_model::json::Json;
 
-use super::operation;
-use crate::management::operation::Type::{Flag, Map, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::queue_operation::pause::{pause_address, resume_address};
 use crate::storage::record::Record;
 
-pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
-    operation("pause", &[], |call, id, _| {
+pub(super) const OPERATIONS: &[Handler<AddressId>] = &[
+    overload("pause", 0, |call, id, _| {
         pause_address(&mut call.router.cx, id, false, call.turn);
         Ok(Json::Null)
     }),
-    operation("pause", &[Flag], |call, id, with| {
+    overload("pause", 1, |call, id, with| {
         pause_address(&mut call.router.cx, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
-    operation("resume", &[], |call, id, _| {
+    operation("resume", |call, id, _| {
         resume_address(&mut call.router.cx, id, call.turn);
         Ok(Json::Null)
     }),
-    operation("block", &[], |call, id, _| {
+    operation("block", |call, id, _| {
         call.set_blocked(id, true).map(|_| true.into())
     }),
-    operation("unblock", &[], |call, id, _| call.set_blocked(id, false)),
+    operation("unblock", |call, id, _| call.set_blocked(id, false)),
     // A page is deleted as soon as its last message is acknowledged.
-    operation("schedulePageCleanup", &[], |_, _, _| Ok(Json::Null)),
-    operation("clearDuplicateIdCache", &[], |call, id, _| {
+    operation("schedulePageCleanup", |_, _, _| Ok(Json::Null)),
+    operation("clearDuplicateIdCache", |call, id, _| {
         let name = call.address(id)?.record.name.clone();
         let any = call.router.cx.state.duplicates.len(&name) > 0;
         if any {
@@ -39,7 +38,7 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
         }
         Ok(any.into())
     }),
-    operation("purge", &[], |call, id, _| {
+    operation("purge", |call, id, _| {
         let address = call.router.cx.state.addresses.get(id);
         let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
         let router = &mut *call.router;
@@ -49,16 +48,9 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
         }
         Ok(purged.into())
     }),
-    operation(
-        "sendMessage",
-        &[Map, Number, Text, Flag, Text, Text],
-        |call, id, with| call.send_to_address(id, with),
-    ),
-    operation(
-        "sendMessage",
-        &[Map, Number, Text, Flag, Text, Text, Flag],
-        |call, id, with| call.send_to_address(id, with),
-    ),
+    operation("sendMessage", |call, id, with| {
+        call.send_to_address(id, with)
+    }),
 ];
 
 impl Call<'_, '_> {

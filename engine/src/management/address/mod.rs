@@ -6,17 +6,9 @@ mod control;
 
 use hind_model::id::AddressId;
 
-use super::operation::{Arguments, Call, Operation, Outcome, Type};
+use super::handler::Handler;
 
 pub(super) use attributes::ATTRIBUTES;
 
 /// The operation tables of an address.
-pub(super) const OPERATIONS: &[&[Operation<AddressId>]] = &[control::OPERATIONS];
-
-const fn operation(
-    name: &'static str,
-    takes: &'static [Type],
-    does: fn(&mut Call<'_, '_>, AddressId, Arguments<'_>) -> Outcome,
-) -> Operation<AddressId> {
-    Operation { name, takes, does }
-}
+pub(super) const OPERATIONS: &[&[Handler<AddressId>]] = &[control::OPERATIONS];

@@ -5,42 +5,30 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::json::Json;
 
-use super::operation;
 use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
 use crate::failure::Failure;
-use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ADDRESSES;
 use crate::storage::record::Record;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("createAddress", &[Text, Text], |call, (), with| {
-        call.create_address(with)
-    }),
-    operation("updateAddress", &[Text, Text], |call, (), with| {
-        call.update_address(with)
-    }),
-    operation("deleteAddress", &[Text], |call, (), with| {
-        call.delete_address(with)
-    }),
-    operation("deleteAddress", &[Text, Flag], |call, (), with| {
-        call.delete_address(with)
-    }),
-    operation("getAddressInfo", &[Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("createAddress", |call, (), with| call.create_address(with)),
+    operation("updateAddress", |call, (), with| call.update_address(with)),
+    operation("deleteAddress", |call, (), with| call.delete_address(with)),
+    operation("getAddressInfo", |call, (), with| {
         call.describe_address(with.text(0).unwrap_or_default())
     }),
-    operation("listBindingsForAddress", &[Text], |call, (), with| {
+    operation("listBindingsForAddress", |call, (), with| {
         Ok(call.bindings(with.text(0).unwrap_or_default()).into())
     }),
-    operation("listAddresses", &[Text], |call, (), with| {
+    overload("listAddresses", 1, |call, (), with| {
         Ok(call.address_names(with.text(0).unwrap_or("null")).into())
     }),
-    operation(
-        "listAddresses",
-        &[Text, Number, Number],
-        |call, (), with| call.list(&ADDRESSES, with),
-    ),
+    overload("listAddresses", 3, |call, (), with| {
+        call.list(&ADDRESSES, with)
+    }),
 ];
 
 impl Call<'_, '_> {

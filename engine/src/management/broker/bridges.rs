@@ -5,13 +5,13 @@
 use hind_model::json::Json;
 use hind_model::settings::BridgeDeployment;
 
+use super::connectors;
 use super::diverts::transformer;
-use super::{connectors, operation};
 use crate::bridge::group_name;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::management::operation::Type::{self, Flag, Map, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
@@ -52,37 +52,13 @@ const PARAMETERS: [&str; 19] = [
     "password",
 ];
 
-const fn longest(properties: Type) -> [Type; 19] {
-    [
-        Text, Text, Text, Text, Text, properties, Number, Number, Number, Number, Flag, Number,
-        Number, Number, Text, Flag, Flag, Text, Text,
-    ]
-}
-
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("createBridge", &[Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    overload("createBridge", 1, |call, (), with| {
         let json = Json::parse(&with.name(0)?).map_err(invalid)?;
         call.create_bridge(&json)
     }),
-    operation(
-        "createBridge",
-        &[
-            Text, Text, Text, Text, Text, Number, Number, Number, Number, Flag, Number, Number,
-            Text, Flag, Flag, Text, Text,
-        ],
-        create_from_parameters,
-    ),
-    operation(
-        "createBridge",
-        &[
-            Text, Text, Text, Text, Text, Number, Number, Number, Number, Flag, Number, Number,
-            Number, Text, Flag, Flag, Text, Text,
-        ],
-        create_from_parameters,
-    ),
-    operation("createBridge", &longest(Text), create_from_parameters),
-    operation("createBridge", &longest(Map), create_from_parameters),
-    operation("destroyBridge", &[Text], |call, (), with| {
+    operation("createBridge", create_from_parameters),
+    operation("destroyBridge", |call, (), with| {
         let name = with.name(0)?;
         call.bridges.undeploy(call.router, &name, call.turn);
         let stored = format!("{PREFIX}{name}");

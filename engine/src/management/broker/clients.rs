@@ -7,10 +7,9 @@ use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
 
-use super::operation;
 use crate::management::Close;
-use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::clients::{
     ALL, Connections, ConsumerRow, ProducerRow, connection_rows, consumer_rows, session_rows,
 };
@@ -19,94 +18,79 @@ use crate::management::view::{
 };
 use crate::session::facts::OPENWIRE;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation(
-        "listConnections",
-        &[Text, Number, Number],
-        |call, (), with| call.list(&CONNECTIONS, with),
-    ),
-    operation("listSessions", &[Text, Number, Number], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listConnections", |call, (), with| {
+        call.list(&CONNECTIONS, with)
+    }),
+    overload("listSessions", 3, |call, (), with| {
         call.list(&SESSIONS, with)
     }),
-    operation(
-        "listConsumers",
-        &[Text, Number, Number],
-        |call, (), with| call.list(&CONSUMERS, with),
-    ),
-    operation(
-        "listProducers",
-        &[Text, Number, Number],
-        |call, (), with| call.list(&PRODUCERS, with),
-    ),
-    operation("listRemoteAddresses", &[], |call, (), _| {
+    operation("listConsumers", |call, (), with| {
+        call.list(&CONSUMERS, with)
+    }),
+    operation("listProducers", |call, (), with| {
+        call.list(&PRODUCERS, with)
+    }),
+    overload("listRemoteAddresses", 0, |call, (), _| {
         Ok(call.remote("").into())
     }),
-    operation("listRemoteAddresses", &[Text], |call, (), with| {
+    overload("listRemoteAddresses", 1, |call, (), with| {
         Ok(call.remote(with.text(0).unwrap_or_default()).into())
     }),
-    operation("listConnectionIDs", &[], |call, (), _| {
+    operation("listConnectionIDs", |call, (), _| {
         let ids = call.router.cx.accepted(ConnectionId(0));
         let ids = ids.map(|(id, _)| id.to_string());
         Ok(ids.collect::<Vec<_>>().into())
     }),
-    operation("listSessions", &[Text], |call, (), with| {
+    overload("listSessions", 1, |call, (), with| {
         let sessions = call.sessions_on(with.text(0));
         Ok(sessions.map(|it| it.name()).collect::<Vec<_>>().into())
     }),
-    operation("listConnectionsAsJSON", &[], |call, (), _| {
+    operation("listConnectionsAsJSON", |call, (), _| {
         call.list_all(connection)
     }),
-    operation("listSessionsAsJSON", &[Text], |call, (), with| {
+    operation("listSessionsAsJSON", |call, (), with| {
         Ok(text_of(
             call.sessions_on(with.text(0)).map(|it| session(&it)),
         ))
     }),
-    operation("listAllSessionsAsJSON", &[], |call, (), _| {
+    operation("listAllSessionsAsJSON", |call, (), _| {
         call.list_all(session)
     }),
-    operation("listConsumersAsJSON", &[Text], |call, (), with| {
+    operation("listConsumersAsJSON", |call, (), with| {
         let consumers = consumer_rows(&call.router.cx, named(with.text(0)));
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
-    operation("listAllConsumersAsJSON", &[], |call, (), _| {
+    operation("listAllConsumersAsJSON", |call, (), _| {
         call.list_all(ConsumerRow::to_json)
     }),
-    operation("listProducersInfoAsJSON", &[], |call, (), _| {
+    operation("listProducersInfoAsJSON", |call, (), _| {
         call.list_all(producer)
     }),
-    operation("closeConnectionWithID", &[Text], |call, (), with| {
+    operation("closeConnectionWithID", |call, (), with| {
         let id = with.text(0).unwrap_or_default();
         call.close_connections(|it| it.id.to_string() == id)
     }),
-    operation("closeConnectionsForAddress", &[Text], |call, (), with| {
+    operation("closeConnectionsForAddress", |call, (), with| {
         let from = with.text(0).unwrap_or_default();
         call.close_connections(|it| it.facts.remote().contains(from))
     }),
-    operation("closeConnectionsForUser", &[Text], |call, (), with| {
+    operation("closeConnectionsForUser", |call, (), with| {
         let user = with.text(0).unwrap_or_default();
         call.close_connections(|it| it.users.split(',').any(|one| one == user))
     }),
-    operation(
-        "closeConsumerConnectionsForAddress",
-        &[Text],
-        |call, (), with| {
-            let address = with.text(0).unwrap_or_default();
-            let syntax = call.router.cx.settings.wildcard;
-            let consumers = consumer_rows(&call.router.cx, ALL);
-            let there = consumers.filter(|it| syntax.matches(address, &it.address));
-            let clients: BTreeSet<_> = there.map(|it| it.session.connection.id).collect();
-            call.close_connections(|it| clients.contains(&it.id))
-        },
-    ),
-    operation("closeSessionWithID", &[Text, Text], |call, (), with| {
+    operation("closeConsumerConnectionsForAddress", |call, (), with| {
+        let address = with.text(0).unwrap_or_default();
+        let syntax = call.router.cx.settings.wildcard;
+        let consumers = consumer_rows(&call.router.cx, ALL);
+        let there = consumers.filter(|it| syntax.matches(address, &it.address));
+        let clients: BTreeSet<_> = there.map(|it| it.session.connection.id).collect();
+        call.close_connections(|it| clients.contains(&it.id))
+    }),
+    operation("closeSessionWithID", |call, (), with| {
         call.close_session(with)
     }),
-    operation(
-        "closeSessionWithID",
-        &[Text, Text, Flag],
-        |call, (), with| call.close_session(with),
-    ),
-    operation("closeConsumerWithID", &[Text, Text], |call, (), with| {
+    operation("closeConsumerWithID", |call, (), with| {
         call.close_consumer(with)
     }),
 ];

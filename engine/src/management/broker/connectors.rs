@@ -4,11 +4,9 @@
 use hind_model::ha::connector::Connector;
 use hind_model::json::Json;
 
-use super::operation;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::management::operation::Operation;
-use crate::management::operation::Type::Text;
+use crate::management::handler::{Handler, operation};
 use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::storage::record::SettingKind;
 
@@ -21,8 +19,8 @@ const DEFAULT_PORT: u16 = 61616;
 /// The maximum length of a name and of a URL.
 const BYTES_MAX: usize = 4_096;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("addConnector", &[Text, Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("addConnector", |call, (), with| {
         let (name, url) = (with.name(0)?, with.name(1)?);
         if name.len().max(url.len()) > BYTES_MAX || parse(&name, &url).is_none() {
             return Err(Failure::new(format!(
@@ -33,7 +31,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         store_setting(call.router, call.from, (KIND, &name), text, call.turn)?;
         Ok(Json::Null)
     }),
-    operation("removeConnector", &[Text], |call, (), with| {
+    operation("removeConnector", |call, (), with| {
         let name = with.name(0)?;
         let stored = format!("{PREFIX}{name}");
         let was_added = remove_setting(call.router, call.from, (KIND, &stored), call.turn);

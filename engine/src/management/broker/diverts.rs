@@ -4,11 +4,10 @@
 
 use hind_model::json::Json;
 
-use super::operation;
 use crate::address::divert::DivertDeployment;
 use crate::failure::Failure;
-use crate::management::operation::Type::{Flag, Map, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::settings::divert_json::{invalid_member, of, parse, parse_object, set, to_json};
 use crate::storage::record::SettingKind;
@@ -23,61 +22,45 @@ const FIELDS: [&str; 6] = [
     "filter-string",
 ];
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("createDivert", &[Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    overload("createDivert", 1, |call, (), with| {
         call.create_divert(&parse(with.text(0).unwrap_or_default())?)
     }),
-    operation(
-        "createDivert",
-        &[Text, Text, Text, Text, Flag, Text, Text],
-        |call, (), with| call.create_divert(&described(with, &Json::Null, 7)?),
-    ),
-    operation(
-        "createDivert",
-        &[Text, Text, Text, Text, Flag, Text, Text, Text],
-        |call, (), with| call.create_divert(&described(with, &Json::Null, 7)?),
-    ),
-    operation(
-        "createDivert",
-        &[Text, Text, Text, Text, Flag, Text, Text, Text, Text],
-        |call, (), with| {
-            let properties = match with.text(7).unwrap_or_default() {
-                "" => Json::Null,
-                text => Json::parse(text).map_err(|why| {
-                    Failure::new(format!("Invalid transformer properties: {why}"))
-                })?,
-            };
-            call.create_divert(&described(with, &properties, 8)?)
-        },
-    ),
-    operation(
-        "createDivert",
-        &[Text, Text, Text, Text, Flag, Text, Text, Map, Text],
-        |call, (), with| call.create_divert(&described(with, with.get(7), 8)?),
-    ),
-    operation("updateDivert", &[Text], |call, (), with| {
+    overload("createDivert", 9, |call, (), with| {
+        let properties = match with.text(7).unwrap_or_default() {
+            "" => Json::Null,
+            text => Json::parse(text)
+                .map_err(|why| Failure::new(format!("Invalid transformer properties: {why}")))?,
+        };
+        call.create_divert(&described(with, &properties, 8)?)
+    })
+    .taking("transformerPropertiesAsJSON"),
+    overload("createDivert", 9, |call, (), with| {
+        call.create_divert(&described(with, with.get(7), 8)?)
+    })
+    .taking("transformerProperties"),
+    operation("createDivert", |call, (), with| {
+        call.create_divert(&described(with, &Json::Null, 7)?)
+    }),
+    overload("updateDivert", 1, |call, (), with| {
         let changes = parse_object(with.text(0).unwrap_or_default())?;
         call.update_divert(&changes)
     }),
-    operation(
-        "updateDivert",
-        &[Text, Text, Text, Text, Map, Text],
-        |call, (), with| {
-            let named = [
-                ("name", with.get(0).clone()),
-                ("forwarding-address", with.get(1).clone()),
-                ("filter-string", with.text(2).unwrap_or_default().into()),
-                (
-                    "transformer-configuration",
-                    transformer(with.get(3), with.get(4)),
-                ),
-                ("routing-type", with.get(5).clone()),
-            ];
-            let changes = named.map(|(name, value)| (name.to_owned(), value));
-            call.update_divert(&changes)
-        },
-    ),
-    operation("destroyDivert", &[Text], |call, (), with| {
+    overload("updateDivert", 6, |call, (), with| {
+        let named = [
+            ("name", with.get(0).clone()),
+            ("forwarding-address", with.get(1).clone()),
+            ("filter-string", with.text(2).unwrap_or_default().into()),
+            (
+                "transformer-configuration",
+                transformer(with.get(3), with.get(4)),
+            ),
+            ("routing-type", with.get(5).clone()),
+        ];
+        let changes = named.map(|(name, value)| (name.to_owned(), value));
+        call.update_divert(&changes)
+    }),
+    operation("destroyDivert", |call, (), with| {
         let name = with.name(0)?;
         if !call.router.destroy_divert(&name) {
             return Err(missing(&name));

@@ -3,17 +3,16 @@
 
 use std::sync::Arc;
 
-use super::operation;
 use crate::failure::Failure;
+use crate::management::handler::{Handler, operation, overload};
 use crate::management::host::{HostRequest, Password, UserRequest, WebRequest};
-use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Outcome};
 
 /// The maximum length of a user's name, password or list of roles.
 const BYTES_MAX: usize = 4_096;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("addUser", &[Text, Text, Text, Flag], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("addUser", |call, (), with| {
         let password = Password {
             text: with.name(1)?,
             is_plaintext: with.truth(3)?,
@@ -24,38 +23,33 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         )
     }),
     // Artemis stores the password of this overload as it is.
-    operation("resetUser", &[Text, Text, Text], |call, (), with| {
-        call.reset_user(with, true)
-    }),
-    operation("resetUser", &[Text, Text, Text, Flag], |call, (), with| {
+    overload("resetUser", 3, |call, (), with| call.reset_user(with, true)),
+    overload("resetUser", 4, |call, (), with| {
         call.reset_user(with, with.truth(3)?)
     }),
-    operation("removeUser", &[Text], |call, (), with| {
+    operation("removeUser", |call, (), with| {
         call.users(with, UserRequest::Remove(with.name(0)?))
     }),
-    operation("listUser", &[Text], |call, (), with| {
+    operation("listUser", |call, (), with| {
         call.users(with, UserRequest::List(given(with, 0)))
     }),
-    operation("reloadConfigurationFile", &[], |call, (), _| {
+    operation("reloadConfigurationFile", |call, (), _| {
         call.ask_host(HostRequest::ReloadConfiguration)
     }),
-    operation("exportConfigAsProperties", &[], |call, (), _| {
+    operation("exportConfigAsProperties", |call, (), _| {
         call.ask_host(HostRequest::ExportConfiguration)
     }),
-    operation("clearAuthenticationCache", &[], |call, (), _| {
+    operation("clearAuthenticationCache", |call, (), _| {
         call.ask_host(HostRequest::ClearLoginCache)
     }),
-    operation("startEmbeddedWebServer", &[], |call, (), _| {
+    operation("startEmbeddedWebServer", |call, (), _| {
         call.ask_host(HostRequest::WebServer(WebRequest::Start))
     }),
-    operation("stopEmbeddedWebServer", &[], |call, (), _| {
+    operation("stopEmbeddedWebServer", |call, (), _| {
         call.ask_host(HostRequest::WebServer(WebRequest::Stop))
     }),
-    operation("restartEmbeddedWebServer", &[], |call, (), _| {
-        call.ask_host(HostRequest::WebServer(WebRequest::Restart))
-    }),
     // The parameter is a timeout. A restart waits for no request, so it needs none.
-    operation("restartEmbeddedWebServer", &[Number], |call, (), _| {
+    operation("restartEmbeddedWebServer", |call, (), _| {
         call.ask_host(HostRequest::WebServer(WebRequest::Restart))
     }),
 ];

@@ -6,16 +6,15 @@ use std::sync::Arc;
 
 use hind_model::json::Json;
 
-use super::operation;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{LockState, NodeRequest};
-use crate::management::operation::Type::Text;
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation};
+use crate::management::operation::{Arguments, Call, Outcome};
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("listLockCoordinatorsAsJSON", &[], |call, (), _| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listLockCoordinatorsAsJSON", |call, (), _| {
         let locks = &call.router.cx.settings.management.locks;
         let shown = locks.iter().map(|lock| {
             Json::object([
@@ -29,10 +28,10 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         });
         Ok(Json::List(shown.collect()).to_string().into())
     }),
-    operation("startLockCoordinator", &[Text], |call, (), with| {
+    operation("startLockCoordinator", |call, (), with| {
         call.lock(with, NodeRequest::StartLock)
     }),
-    operation("stopLockCoordinator", &[Text], |call, (), with| {
+    operation("stopLockCoordinator", |call, (), with| {
         call.lock(with, NodeRequest::StopLock)
     }),
 ];

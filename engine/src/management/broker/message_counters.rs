@@ -3,21 +3,20 @@
 
 use hind_model::json::Json;
 
-use super::operation;
 use crate::failure::Failure;
-use crate::management::operation::Type::Number;
-use crate::management::operation::{Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation};
+use crate::management::operation::{Call, Outcome};
 use crate::queue::message_counter::{MessageCounter, Totals};
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("enableMessageCounters", &[], |call, (), _| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("enableMessageCounters", |call, (), _| {
         let sampler = &mut call.management.sampler;
         if !sampler.is_enabled() {
             sampler.schedule(call.turn.now.monotonic);
         }
         Ok(Json::Null)
     }),
-    operation("disableMessageCounters", &[], |call, (), _| {
+    operation("disableMessageCounters", |call, (), _| {
         if !call.management.sampler.is_enabled() {
             return Ok(Json::Null);
         }
@@ -27,32 +26,24 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             counter.reset_history(wall);
         })
     }),
-    operation("resetAllMessageCounters", &[], |call, (), _| {
+    operation("resetAllMessageCounters", |call, (), _| {
         call.change_counters(|counter, _| counter.totals = Totals::default())
     }),
-    operation("resetAllMessageCounterHistories", &[], |call, (), _| {
+    operation("resetAllMessageCounterHistories", |call, (), _| {
         call.change_counters(MessageCounter::reset_history)
     }),
-    operation(
-        "setMessageCounterSamplePeriod",
-        &[Number],
-        |call, (), with| {
-            let sampler = &mut call.management.sampler;
-            sampler.period_ms = positive(with.count(0)?, "AMQ229047", "sample period")?;
-            if sampler.is_enabled() {
-                sampler.schedule(call.turn.now.monotonic);
-            }
-            Ok(Json::Null)
-        },
-    ),
-    operation(
-        "setMessageCounterMaxDayCount",
-        &[Number],
-        |call, (), with| {
-            call.management.sampler.max_day_count = positive(with.count(0)?, "AMQ229046", "count")?;
-            Ok(Json::Null)
-        },
-    ),
+    operation("setMessageCounterSamplePeriod", |call, (), with| {
+        let sampler = &mut call.management.sampler;
+        sampler.period_ms = positive(with.count(0)?, "AMQ229047", "sample period")?;
+        if sampler.is_enabled() {
+            sampler.schedule(call.turn.now.monotonic);
+        }
+        Ok(Json::Null)
+    }),
+    operation("setMessageCounterMaxDayCount", |call, (), with| {
+        call.management.sampler.max_day_count = positive(with.count(0)?, "AMQ229046", "count")?;
+        Ok(Json::Null)
+    }),
 ];
 
 fn positive(value: i64, id: &str, what: &str) -> Result<u64, Failure> {

@@ -18,14 +18,14 @@ mod scale_down;
 pub(crate) mod settings;
 mod transactions;
 
-use super::operation::{Arguments, Call, Operation, Outcome, Type};
+use super::handler::Handler;
 
 pub(super) use attributes::ATTRIBUTES;
 pub(crate) use bridges::deployments as bridge_deployments;
 pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.
-pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
+pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     addresses::OPERATIONS,
     queues::OPERATIONS,
     clients::OPERATIONS,
@@ -42,11 +42,3 @@ pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     message_counters::OPERATIONS,
     super::explain::OPERATIONS,
 ];
-
-const fn operation(
-    name: &'static str,
-    takes: &'static [Type],
-    does: fn(&mut Call<'_, '_>, (), Arguments<'_>) -> Outcome,
-) -> Operation<()> {
-    Operation { name, takes, does }
-}

@@ -1,21 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's operations on MQTT sessions, which Artemis does not have.
 
-use super::operation;
 use crate::failure::Failure;
-use crate::management::operation::Operation;
-use crate::management::operation::Type::{Number, Text};
+use crate::management::handler::{Handler, operation};
 use crate::management::view::MQTT_SESSIONS;
 use crate::mqtt_session::ending::mark_expired;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation(
-        "listMqttSessions",
-        &[Text, Number, Number],
-        |call, (), with| call.list(&MQTT_SESSIONS, with),
-    ),
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listMqttSessions", |call, (), with| {
+        call.list(&MQTT_SESSIONS, with)
+    }),
     // The session ends as if it had expired. Returns whether it existed.
-    operation("deleteMqttSession", &[Text], |call, (), with| {
+    operation("deleteMqttSession", |call, (), with| {
         let (client, cx) = (with.name(0)?, &mut call.router.cx);
         let Some(session) = cx.state.client_sessions.of_client(&client) else {
             return Ok(false.into());

@@ -5,19 +5,17 @@ use std::sync::Arc;
 
 use hind_model::json::Json;
 
-use super::operation;
 use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
-use crate::management::operation::Operation;
-use crate::management::operation::Type::{Flag, Text};
+use crate::management::handler::{Handler, operation};
 use crate::routing::cluster::outbound::begin_list;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("listNetworkTopology", &[], |call, (), _| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listNetworkTopology", |call, (), _| {
         Ok(call.management.network_topology().to_string().into())
     }),
-    operation("forceFailover", &[], |call, (), _| {
+    operation("forceFailover", |call, (), _| {
         let management = &mut call.management;
         if matches!(management.backup, Backup::Absent | Backup::Copying) {
             return Err(Failure::new(
@@ -28,7 +26,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(Json::Null)
     }),
     // As in Artemis, it has no effect without a shared store.
-    operation("setFailoverOnServerShutdown", &[Flag], |call, (), with| {
+    operation("setFailoverOnServerShutdown", |call, (), with| {
         let fails_over = with.truth(0)?;
         let configuration = &call.router.cx.settings.management.configuration;
         if configuration.get("isSharedStore") == Some(&Json::Flag(true)) {
@@ -39,7 +37,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(Json::Null)
     }),
     // As in Artemis, the address parameter has no effect: the queue's filter selects.
-    operation("sendQueueInfoToQueue", &[Text, Text], |call, (), with| {
+    operation("sendQueueInfoToQueue", |call, (), with| {
         if !call.router.cx.acts_as_member(call.from, call.session) {
             return Err(Failure::new(
                 "Only the cluster user may call sendQueueInfoToQueue",
@@ -52,10 +50,10 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(Json::Null)
     }),
     // Hind has no broker connections.
-    operation("listBrokerConnections", &[], |_, (), _| Ok("[]".into())),
+    operation("listBrokerConnections", |_, (), _| Ok("[]".into())),
     // Page counters are always exact.
-    operation("rebuildPageCounters", &[], |_, (), _| Ok(Json::Null)),
-    operation("listDivertNames", &[], |call, (), _| {
+    operation("rebuildPageCounters", |_, (), _| Ok(Json::Null)),
+    operation("listDivertNames", |call, (), _| {
         let diverts = call.router.diverts().iter();
         let names = diverts.map(|divert| &divert.deployment.name);
         Ok(names.collect::<Vec<_>>().into())

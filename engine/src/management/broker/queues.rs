@@ -10,11 +10,10 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::selector::Selector;
 
-use super::operation;
 use super::queue_configuration::{QueueConfiguration, describe, to_json};
 use crate::failure::Failure;
-use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
@@ -75,166 +74,93 @@ const CHANGED_MORE: [&str; 14] = [
     "ring-size",
 ];
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("createQueue", &[Text, Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    overload("createQueue", 2, |call, (), with| {
         call.create_from_parameters(&["address", "name"], with)
-    }),
-    operation("createQueue", &[Text, Text, Text], |call, (), with| {
+    })
+    .taking("name"),
+    overload("createQueue", 3, |call, (), with| {
         call.create_from_parameters(&["address", "name", "routing-type"], with)
-    }),
-    operation("createQueue", &[Text, Text, Flag], |call, (), with| {
+    })
+    .taking("routingType"),
+    overload("createQueue", 3, |call, (), with| {
         call.create_from_parameters(&["address", "name", "durable"], with)
+    })
+    .taking("durable"),
+    overload("createQueue", 4, |call, (), with| {
+        call.create_from_parameters(&["address", "name", "durable", "routing-type"], with)
+    })
+    .taking("routingType"),
+    overload("createQueue", 4, |call, (), with| {
+        call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
+    })
+    .taking("filter"),
+    overload("createQueue", 5, |call, (), with| {
+        let fields = [
+            "address",
+            "name",
+            "filter-string",
+            "durable",
+            "routing-type",
+        ];
+        call.create_from_parameters(&fields, with)
     }),
-    operation(
-        "createQueue",
-        &[Text, Text, Flag, Text],
-        |call, (), with| {
-            call.create_from_parameters(&["address", "name", "durable", "routing-type"], with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[Text, Text, Text, Flag],
-        |call, (), with| {
-            call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[Text, Text, Text, Flag, Text],
-        |call, (), with| {
-            let fields = [
-                "address",
-                "name",
-                "filter-string",
-                "durable",
-                "routing-type",
-            ];
-            call.create_from_parameters(&fields, with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[Text, Text, Text, Text, Flag, Number, Flag, Flag],
-        |call, (), with| {
-            let fields = [&ALL[..7], &["auto-create-address"]].concat();
-            call.create_and_describe(&fields, with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[
-            Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Flag, Text, Flag,
-            Number, Number, Flag,
-        ],
-        |call, (), with| {
-            let fields = [&ALL[..10], &ALL[11..16], &["auto-create-address"]].concat();
-            call.create_and_describe(&fields, with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[
-            Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Flag, Text, Flag,
-            Number, Number, Flag, Number, Number, Flag,
-        ],
-        |call, (), with| {
-            let fields = [&ALL[..10], &ALL[11..20]].concat();
-            call.create_and_describe(&fields, with)
-        },
-    ),
-    operation(
-        "createQueue",
-        &[
-            Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Text, Flag, Text, Flag,
-            Number, Number, Flag, Number, Number, Flag,
-        ],
-        |call, (), with| call.create_and_describe(&ALL[..20], with),
-    ),
-    operation(
-        "createQueue",
-        &[
-            Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Text, Flag, Text, Flag,
-            Number, Number, Flag, Number, Number, Flag, Number,
-        ],
-        |call, (), with| call.create_and_describe(&ALL, with),
-    ),
-    operation("createQueue", &[Text], |call, (), with| {
+    overload("createQueue", 8, |call, (), with| {
+        let fields = [&ALL[..7], &["auto-create-address"]].concat();
+        call.create_and_describe(&fields, with)
+    }),
+    overload("createQueue", 16, |call, (), with| {
+        let fields = [&ALL[..10], &ALL[11..16], &["auto-create-address"]].concat();
+        call.create_and_describe(&fields, with)
+    }),
+    overload("createQueue", 19, |call, (), with| {
+        let fields = [&ALL[..10], &ALL[11..20]].concat();
+        call.create_and_describe(&fields, with)
+    }),
+    overload("createQueue", 20, |call, (), with| {
+        call.create_and_describe(&ALL[..20], with)
+    }),
+    overload("createQueue", 21, |call, (), with| {
+        call.create_and_describe(&ALL, with)
+    }),
+    overload("createQueue", 1, |call, (), with| {
         call.create_from_json(with)
     }),
-    operation("createQueue", &[Text, Flag], |call, (), with| {
+    overload("createQueue", 2, |call, (), with| {
         call.create_from_json(with)
-    }),
-    operation("deployQueue", &[Text, Text, Text], |call, (), with| {
+    })
+    .taking("ignoreIfExists"),
+    overload("deployQueue", 3, |call, (), with| {
         call.create_from_parameters(&["address", "name", "filter-string"], with)
     }),
-    operation(
-        "deployQueue",
-        &[Text, Text, Text, Flag],
-        |call, (), with| {
-            call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
-        },
-    ),
-    operation("updateQueue", &[Text], |call, (), with| {
+    overload("deployQueue", 4, |call, (), with| {
+        call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
+    }),
+    overload("updateQueue", 1, |call, (), with| {
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
         let creates_address =
             config.may_create_address(&call.router.cx.settings_for(&config.address()));
         let shown = to_json(call.update(config)?, creates_address, false);
         Ok(shown.to_string().into())
     }),
-    operation(
-        "updateQueue",
-        &[Text, Text, Number, Flag],
-        |call, (), with| call.update_and_describe(&CHANGED, with),
-    ),
-    operation(
-        "updateQueue",
-        &[Text, Text, Number, Flag, Flag],
-        |call, (), with| call.update_and_describe(&CHANGED, with),
-    ),
-    operation(
-        "updateQueue",
-        &[Text, Text, Number, Flag, Flag, Text],
-        |call, (), with| call.update_and_describe(&CHANGED, with),
-    ),
-    operation(
-        "updateQueue",
-        &[
-            Text, Text, Text, Number, Flag, Flag, Flag, Number, Flag, Number, Number, Text,
-        ],
-        |call, (), with| {
-            let fields = [&CHANGED_MORE[..8], &CHANGED_MORE[9..13]].concat();
-            call.update_and_describe(&fields, with)
-        },
-    ),
-    operation(
-        "updateQueue",
-        &[
-            Text, Text, Text, Number, Flag, Flag, Flag, Number, Text, Flag, Number, Number, Text,
-        ],
-        |call, (), with| call.update_and_describe(&CHANGED_MORE, with),
-    ),
-    operation(
-        "updateQueue",
-        &[
-            Text, Text, Text, Number, Flag, Flag, Flag, Number, Text, Flag, Number, Number, Text,
-            Number,
-        ],
-        |call, (), with| call.update_and_describe(&CHANGED_MORE, with),
-    ),
-    operation("destroyQueue", &[Text], |call, (), with| call.destroy(with)),
-    operation("destroyQueue", &[Text, Flag], |call, (), with| {
-        call.destroy(with)
+    overload("updateQueue", 12, |call, (), with| {
+        let fields = [&CHANGED_MORE[..8], &CHANGED_MORE[9..13]].concat();
+        call.update_and_describe(&fields, with)
     }),
-    operation("destroyQueue", &[Text, Flag, Flag], |call, (), with| {
-        call.destroy(with)
+    overload("updateQueue", 13, |call, (), with| {
+        call.update_and_describe(&CHANGED_MORE, with)
     }),
-    operation("getQueueNames", &[Text], |call, (), with| {
+    overload("updateQueue", 14, |call, (), with| {
+        call.update_and_describe(&CHANGED_MORE, with)
+    }),
+    operation("updateQueue", |call, (), with| {
+        call.update_and_describe(&CHANGED, with)
+    }),
+    operation("destroyQueue", |call, (), with| call.destroy(with)),
+    operation("getQueueNames", |call, (), with| {
         Ok(call.queue_names(with.text(0)).into())
     }),
-    operation("listQueues", &[Text, Number, Number], |call, (), with| {
-        call.list(&QUEUES, with)
-    }),
+    operation("listQueues", |call, (), with| call.list(&QUEUES, with)),
 ];
 
 impl Call<'_, '_> {

@@ -4,21 +4,16 @@
 use bytes::Bytes;
 use hind_model::json::Json;
 
-use super::operation;
 use crate::failure::Failure;
 use crate::management::facts::NodeRequest;
-use crate::management::operation::Type::{List, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::session::bridge_id_cache::{CACHES_MAX, is_bridge_cache, owner_prefix};
 use crate::storage::record::{DuplicateIdRecord, Record};
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("scaleDown", &[Text], scale_down),
-    operation(
-        "updateDuplicateIdCache",
-        &[Text, List],
-        update_duplicate_ids,
-    ),
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("scaleDown", scale_down),
+    operation("updateDuplicateIdCache", update_duplicate_ids),
 ];
 
 fn scale_down(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {

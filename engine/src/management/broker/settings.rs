@@ -4,74 +4,73 @@
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 use hind_model::json::Json;
 
-use super::operation;
 use crate::context::Context;
 use crate::failure::Failure;
-use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome, Type};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
-const SETTINGS: [(&str, Type); 57] = [
-    ("deadLetterAddress", Text),
-    ("expiryAddress", Text),
-    ("expiryDelay", Number),
-    ("defaultLastValueQueue", Flag),
-    ("maxDeliveryAttempts", Number),
-    ("maxSizeBytes", Number),
-    ("pageSizeBytes", Number),
-    ("pageCacheMaxSize", Number),
-    ("redeliveryDelay", Number),
-    ("redeliveryMultiplier", Number),
-    ("maxRedeliveryDelay", Number),
-    ("redistributionDelay", Number),
-    ("sendToDLAOnNoRoute", Flag),
-    ("addressFullMessagePolicy", Text),
-    ("slowConsumerThreshold", Number),
-    ("slowConsumerCheckPeriod", Number),
-    ("slowConsumerPolicy", Text),
-    ("autoCreateJmsQueues", Flag),
-    ("autoDeleteJmsQueues", Flag),
-    ("autoCreateJmsTopics", Flag),
-    ("autoDeleteJmsTopics", Flag),
-    ("autoCreateQueues", Flag),
-    ("autoDeleteQueues", Flag),
-    ("autoCreateAddresses", Flag),
-    ("autoDeleteAddresses", Flag),
-    ("configDeleteQueues", Text),
-    ("configDeleteAddresses", Text),
-    ("maxSizeBytesRejectThreshold", Number),
-    ("defaultLastValueKey", Text),
-    ("defaultNonDestructive", Flag),
-    ("defaultExclusiveQueue", Flag),
-    ("defaultGroupRebalance", Flag),
-    ("defaultGroupBuckets", Number),
-    ("defaultGroupFirstKey", Text),
-    ("defaultMaxConsumers", Number),
-    ("defaultPurgeOnNoConsumers", Flag),
-    ("defaultConsumersBeforeDispatch", Number),
-    ("defaultDelayBeforeDispatch", Number),
-    ("defaultQueueRoutingType", Text),
-    ("defaultAddressRoutingType", Text),
-    ("defaultConsumerWindowSize", Number),
-    ("defaultRingSize", Number),
-    ("autoDeleteCreatedQueues", Flag),
-    ("autoDeleteQueuesDelay", Number),
-    ("autoDeleteQueuesMessageCount", Number),
-    ("autoDeleteAddressesDelay", Number),
-    ("redeliveryCollisionAvoidanceFactor", Number),
-    ("retroactiveMessageCount", Number),
-    ("autoCreateDeadLetterResources", Flag),
-    ("deadLetterQueuePrefix", Text),
-    ("deadLetterQueueSuffix", Text),
-    ("autoCreateExpiryResources", Flag),
-    ("expiryQueuePrefix", Text),
-    ("expiryQueueSuffix", Text),
-    ("minExpiryDelay", Number),
-    ("maxExpiryDelay", Number),
-    ("enableMetrics", Flag),
+const SETTINGS: [&str; 57] = [
+    "deadLetterAddress",
+    "expiryAddress",
+    "expiryDelay",
+    "defaultLastValueQueue",
+    "maxDeliveryAttempts",
+    "maxSizeBytes",
+    "pageSizeBytes",
+    "pageCacheMaxSize",
+    "redeliveryDelay",
+    "redeliveryMultiplier",
+    "maxRedeliveryDelay",
+    "redistributionDelay",
+    "sendToDLAOnNoRoute",
+    "addressFullMessagePolicy",
+    "slowConsumerThreshold",
+    "slowConsumerCheckPeriod",
+    "slowConsumerPolicy",
+    "autoCreateJmsQueues",
+    "autoDeleteJmsQueues",
+    "autoCreateJmsTopics",
+    "autoDeleteJmsTopics",
+    "autoCreateQueues",
+    "autoDeleteQueues",
+    "autoCreateAddresses",
+    "autoDeleteAddresses",
+    "configDeleteQueues",
+    "configDeleteAddresses",
+    "maxSizeBytesRejectThreshold",
+    "defaultLastValueKey",
+    "defaultNonDestructive",
+    "defaultExclusiveQueue",
+    "defaultGroupRebalance",
+    "defaultGroupBuckets",
+    "defaultGroupFirstKey",
+    "defaultMaxConsumers",
+    "defaultPurgeOnNoConsumers",
+    "defaultConsumersBeforeDispatch",
+    "defaultDelayBeforeDispatch",
+    "defaultQueueRoutingType",
+    "defaultAddressRoutingType",
+    "defaultConsumerWindowSize",
+    "defaultRingSize",
+    "autoDeleteCreatedQueues",
+    "autoDeleteQueuesDelay",
+    "autoDeleteQueuesMessageCount",
+    "autoDeleteAddressesDelay",
+    "redeliveryCollisionAvoidanceFactor",
+    "retroactiveMessageCount",
+    "autoCreateDeadLetterResources",
+    "deadLetterQueuePrefix",
+    "deadLetterQueueSuffix",
+    "autoCreateExpiryResources",
+    "expiryQueuePrefix",
+    "expiryQueueSuffix",
+    "minExpiryDelay",
+    "maxExpiryDelay",
+    "enableMetrics",
 ];
 
 /// What Artemis's shorter forms set for the parameters that they lack, so that a wider match does not supply them.
@@ -88,21 +87,8 @@ const DEFAULTS: &str = r#"{
     "enableMetrics": true
 }"#;
 
-/// The parameter types of the longest `addAddressSettings`: the match, then [`SETTINGS`].
-const TYPES: [Type; 58] = {
-    let mut types = [Text; 58];
-    let mut place = 0;
-    while place < SETTINGS.len() {
-        types[place + 1] = SETTINGS[place].1;
-        place += 1;
-    }
-    types
-};
-/// The parameter types of `addSecuritySettings`: the match, then comma-separated lists of roles.
-const ROLES: &[Type] = &[Text; 13];
-
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("getAddressSettingsAsJSON", &[Text], |call, (), with| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("getAddressSettingsAsJSON", |call, (), with| {
         let matches = &call.router.cx.settings.address_settings;
         let mut merged = AddressSettingsOverrides::default();
         for written in matches.all(with.text(0).unwrap_or_default()) {
@@ -110,76 +96,47 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         }
         Ok(shown(merged))
     }),
-    operation("addAddressSettings", &[Text, Text], |call, (), with| {
+    overload("addAddressSettings", 2, |call, (), with| {
         let text = with.text(1).unwrap_or_default();
         let settings = address_json::parse(text)?;
         call.set_address(&with.name(0)?, &settings)
     }),
-    operation("addAddressSettings", types(22), |call, (), with| {
+    operation("addAddressSettings", |call, (), with| {
         call.set_address_from_parameters(with)
     }),
-    operation("addAddressSettings", types(26), |call, (), with| {
-        call.set_address_from_parameters(with)
-    }),
-    operation("addAddressSettings", types(49), |call, (), with| {
-        call.set_address_from_parameters(with)
-    }),
-    operation("addAddressSettings", types(55), |call, (), with| {
-        call.set_address_from_parameters(with)
-    }),
-    operation("addAddressSettings", types(58), |call, (), with| {
-        call.set_address_from_parameters(with)
-    }),
-    operation("removeAddressSettings", &[Text], |call, (), with| {
+    operation("removeAddressSettings", |call, (), with| {
         let configured = &call.router.cx.state.configured.address_settings;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Address, with, is_configured)
     }),
-    operation("addSecuritySettings", &[Text, Text], |call, (), with| {
+    overload("addSecuritySettings", 2, |call, (), with| {
         call.set_permissions(with, with.text(1).unwrap_or_default())
     }),
-    operation("addSecuritySettings", roles(8), |call, (), with| {
+    operation("addSecuritySettings", |call, (), with| {
         call.set_permissions_from_lists(with)
     }),
-    operation("addSecuritySettings", roles(9), |call, (), with| {
-        call.set_permissions_from_lists(with)
-    }),
-    operation("addSecuritySettings", roles(11), |call, (), with| {
-        call.set_permissions_from_lists(with)
-    }),
-    operation("addSecuritySettings", roles(13), |call, (), with| {
-        call.set_permissions_from_lists(with)
-    }),
-    operation("removeSecuritySettings", &[Text], |call, (), with| {
+    operation("removeSecuritySettings", |call, (), with| {
         let configured = &call.router.cx.state.configured.security;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Security, with, is_configured)
     }),
-    operation("getRoles", &[Text], |call, (), with| {
+    operation("getRoles", |call, (), with| {
         Ok(roles_on(&call.router.cx, with.text(0).unwrap_or_default()))
     }),
-    operation("getRolesAsJSON", &[Text], |call, (), with| {
+    operation("getRolesAsJSON", |call, (), with| {
         let roles = roles_as_json(&call.router.cx, with.text(0).unwrap_or_default());
         Ok(roles.to_string().into())
     }),
-    operation("clearAuthorizationCache", &[], |call, (), _| {
+    operation("clearAuthorizationCache", |call, (), _| {
         call.router.cx.forget_grants();
         Ok(Json::Null)
     }),
 ];
 
-const fn types(count: usize) -> &'static [Type] {
-    TYPES.split_at(count).0
-}
-
-const fn roles(count: usize) -> &'static [Type] {
-    ROLES.split_at(count).0
-}
-
 impl Call<'_, '_> {
     fn set_address_from_parameters(&mut self, with: Arguments<'_>) -> Outcome {
         let defaults = Json::parse(DEFAULTS).map_err(Failure::new)?;
-        let values = SETTINGS.iter().zip(1..).map(|((name, _), place)| {
+        let values = SETTINGS.iter().zip(1..).map(|(name, place)| {
             let value = with.0.get(place).or_else(|| defaults.get(name));
             let value = value.unwrap_or(&Json::Null);
             // An empty text stands for the default.

@@ -8,53 +8,44 @@ use hind_model::json::Json;
 use hind_model::message::{Kind, Message};
 use hind_model::time::date;
 
-use super::operation;
+use crate::management::handler::{Handler, operation};
 use crate::management::html::escaped;
 use crate::management::message::to_map;
-use crate::management::operation::Type::Text;
-use crate::management::operation::{Call, Operation, Outcome};
+use crate::management::operation::{Call, Outcome};
 use crate::storage::record::Heuristic;
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    operation("listPreparedTransactions", &[], |call, (), _| {
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listPreparedTransactions", |call, (), _| {
         let waiting = call.branches(None).into_iter();
         let lines = waiting.map(|(xid, at)| format!("{} base64: {} {xid}", date(at), name(&xid)));
         Ok(lines.collect::<Vec<_>>().into())
     }),
-    operation(
-        "listPreparedTransactionDetailsAsJSON",
-        &[],
-        |call, (), _| {
-            let details = call.details();
-            // Artemis returns an empty text rather than an empty list.
-            Ok(match details.is_empty() {
-                true => "".into(),
-                false => Json::List(details).to_string().into(),
-            })
-        },
-    ),
-    operation(
-        "listPreparedTransactionDetailsAsHTML",
-        &[],
-        |call, (), _| {
-            let tables: Vec<String> = call.details().iter().map(details_as_html).collect();
-            let tables = match tables.is_empty() {
-                true => "<p>No entry.</p>".to_owned(),
-                false => tables.concat(),
-            };
-            Ok(format!("<h3>*** Prepared Transaction Details ***</h3>{tables}").into())
-        },
-    ),
-    operation("listHeuristicCommittedTransactions", &[], |call, (), _| {
+    operation("listPreparedTransactionDetailsAsJSON", |call, (), _| {
+        let details = call.details();
+        // Artemis returns an empty text rather than an empty list.
+        Ok(match details.is_empty() {
+            true => "".into(),
+            false => Json::List(details).to_string().into(),
+        })
+    }),
+    operation("listPreparedTransactionDetailsAsHTML", |call, (), _| {
+        let tables: Vec<String> = call.details().iter().map(details_as_html).collect();
+        let tables = match tables.is_empty() {
+            true => "<p>No entry.</p>".to_owned(),
+            false => tables.concat(),
+        };
+        Ok(format!("<h3>*** Prepared Transaction Details ***</h3>{tables}").into())
+    }),
+    operation("listHeuristicCommittedTransactions", |call, (), _| {
         Ok(call.names(Some(Heuristic::Committed)))
     }),
-    operation("listHeuristicRolledBackTransactions", &[], |call, (), _| {
+    operation("listHeuristicRolledBackTransactions", |call, (), _| {
         Ok(call.names(Some(Heuristic::RolledBack)))
     }),
-    operation("commitPreparedTransaction", &[Text], |call, (), with| {
+    operation("commitPreparedTransaction", |call, (), with| {
         call.end_branch(with.text(0), Heuristic::Committed)
     }),
-    operation("rollbackPreparedTransaction", &[Text], |call, (), with| {
+    operation("rollbackPreparedTransaction", |call, (), with| {
         call.end_branch(with.text(0), Heuristic::RolledBack)
     }),
 ];

@@ -14,8 +14,8 @@ mod waiting;
 use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
 
-use super::operation::Type::Text;
-use super::operation::{Arguments, Call, Operation, Outcome};
+use super::handler::{Handler, operation};
+use super::operation::{Arguments, Call, Outcome};
 use super::query::Availability;
 use crate::address::registry::Address;
 use crate::bridge::Bridges;
@@ -28,18 +28,7 @@ use finding::{Report, quoted};
 /// The name of the operation.
 pub(super) const NAME: &str = "explainQueue";
 
-pub(super) const OPERATIONS: &[Operation<()>] = &[
-    Operation {
-        name: NAME,
-        takes: &[Text],
-        does: explain,
-    },
-    Operation {
-        name: NAME,
-        takes: &[Text, Text],
-        does: explain,
-    },
-];
+pub(super) const OPERATIONS: &[Handler<()>] = &[operation(NAME, explain)];
 
 /// The most consumers, connections, queues or operations that one check examines.
 const EXAMINED_MAX: usize = 10_000;

@@ -14,10 +14,11 @@ use hind_model::management::{self as api, Answer, Caller, Cause, Fault, Kind};
 use hind_model::settings::MessageRbac;
 
 use super::audit::audit_call;
+use super::handler::NO_OPERATION;
 use super::operation::{Call, Lookup, Outcome};
 use super::request::{Ask, Request};
 use super::resource::Resource;
-use super::{Executed, Management, explain, unsupported};
+use super::{Executed, Management, explain};
 use crate::context::Context;
 use crate::context::callers::Concluded;
 use crate::storage::Position;
@@ -263,7 +264,7 @@ fn may_change(request: &Request) -> bool {
 fn answer_of(outcome: Outcome) -> Result<Answer, Fault> {
     outcome.map(Answer::Value).map_err(|failure| {
         let message = failure.0.unwrap_or_default();
-        match message.starts_with(unsupported::NO_OPERATION) {
+        match message.starts_with(NO_OPERATION) {
             true => Fault::new(Cause::NoMember, message),
             false => Fault::new(Cause::Failed, message),
         }

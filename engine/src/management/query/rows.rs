@@ -11,7 +11,8 @@ use hind_model::management::{self as api, Answer, Cause, Fault, Kind, Row};
 use super::{Availability, Begun, Permissions};
 use crate::address::registry::Address;
 use crate::management::bulk_operation::Pending;
-use crate::management::operation::{Attribute, Call, Lookup, Operation, attribute};
+use crate::management::handler::Handler;
+use crate::management::operation::{Attribute, Call, Lookup, attribute};
 use crate::management::resource::Resource;
 use crate::management::{
     acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
@@ -34,7 +35,7 @@ enum Source {
     Queue(&'static Attribute<Queue>),
     Address(&'static Attribute<Address>),
     /// An attribute of a queue's first message, which may be in a page.
-    FirstMessage(&'static Operation<QueueId>),
+    FirstMessage(&'static Handler<QueueId>),
     /// An attribute of a kind that has few resources, so it is looked up each time.
     Other,
 }
@@ -115,8 +116,8 @@ impl Call<'_, '_> {
 
     fn column(&self, kind: Kind, asked: Lookup<'_>) -> Option<Column> {
         let (getter, source) = match kind {
-            Kind::Queue => match queue::GETTERS.iter().find(|it| asked.is(it.name)) {
-                Some(found) => (found.name, Source::FirstMessage(found)),
+            Kind::Queue => match queue::getter(asked) {
+                Some(found) => (found.signatures.name, Source::FirstMessage(found)),
                 None => attribute(queue::ATTRIBUTES, asked)
                     .or_else(|| attribute(metrics::QUEUE, asked))
                     .map(|it| (it.getter, Source::Queue(it)))?,

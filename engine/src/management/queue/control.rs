@@ -6,119 +6,87 @@ use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 
-use super::operation;
 use crate::failure::Failure;
 use crate::management::bulk_operation::{Action, Change, Task};
 use crate::management::filter;
-use crate::management::operation::Type::{Flag, Map, Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation, overload};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::clients::{ALL, consumer_rows};
 use crate::queue::QueueUpdate;
 use crate::queue_operation::pause::{pause_queue, resume_queue};
 use crate::queue_operation::update::update_queue;
 
-pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
-    operation("pause", &[], |call, id, _| {
+pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
+    overload("pause", 0, |call, id, _| {
         pause_queue(&mut call.router.cx, id, false, call.turn);
         Ok(Json::Null)
     }),
-    operation("pause", &[Flag], |call, id, with| {
+    overload("pause", 1, |call, id, with| {
         pause_queue(&mut call.router.cx, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
-    operation("resume", &[], |call, id, _| {
+    operation("resume", |call, id, _| {
         resume_queue(&mut call.router.cx, id, call.turn);
         Ok(Json::Null)
     }),
-    operation("enable", &[], |call, id, _| call.enable(id, true)),
-    operation("disable", &[], |call, id, _| call.enable(id, false)),
-    operation("removeAllMessages", &[], |call, id, _| call.purge(id)),
-    operation("removeMessages", &[Text], |call, id, with| {
+    operation("enable", |call, id, _| call.enable(id, true)),
+    operation("disable", |call, id, _| call.enable(id, false)),
+    operation("removeAllMessages", |call, id, _| call.purge(id)),
+    overload("removeMessages", 1, |call, id, with| {
         call.remove(id, with.text(0))
     }),
-    operation("removeMessages", &[Number, Text], |call, id, with| {
+    overload("removeMessages", 2, |call, id, with| {
         call.remove(id, with.text(1))
     }),
-    operation("removeMessage", &[Number], |call, id, with| {
+    operation("removeMessage", |call, id, with| {
         call.change_one(id, with, Action::Remove)
     }),
-    operation("expireMessages", &[Text], |call, id, with| {
+    operation("expireMessages", |call, id, with| {
         call.change_all(id, with.text(0), Action::Expire)
     }),
-    operation("expireMessage", &[Number], |call, id, with| {
+    operation("expireMessage", |call, id, with| {
         call.change_one(id, with, Action::Expire)
     }),
-    operation(
-        "sendMessagesToDeadLetterAddress",
-        &[Text],
-        |call, id, with| call.change_all(id, with.text(0), Action::DeadLetter),
-    ),
-    operation(
-        "sendMessageToDeadLetterAddress",
-        &[Number],
-        |call, id, with| call.change_one(id, with, Action::DeadLetter),
-    ),
-    operation("moveMessages", &[Text, Text], |call, id, with| {
-        call.move_all(id, with)
+    operation("sendMessagesToDeadLetterAddress", |call, id, with| {
+        call.change_all(id, with.text(0), Action::DeadLetter)
     }),
-    operation("moveMessages", &[Text, Text, Flag], |call, id, with| {
-        call.move_all(id, with)
+    operation("sendMessageToDeadLetterAddress", |call, id, with| {
+        call.change_one(id, with, Action::DeadLetter)
     }),
-    operation(
-        "moveMessages",
-        &[Number, Text, Text, Flag],
-        |call, id, with| call.move_all(id, Arguments(&with.0[1..])),
-    ),
-    operation(
-        "moveMessages",
-        &[Number, Text, Text, Flag, Number],
-        |call, id, with| call.move_all(id, Arguments(&with.0[1..])),
-    ),
-    operation("moveMessage", &[Number, Text], |call, id, with| {
-        call.move_one(id, with)
+    overload("moveMessages", 4, |call, id, with| {
+        call.move_all(id, Arguments(&with.0[1..]))
     }),
-    operation("moveMessage", &[Number, Text, Flag], |call, id, with| {
-        call.move_one(id, with)
+    overload("moveMessages", 5, |call, id, with| {
+        call.move_all(id, Arguments(&with.0[1..]))
     }),
-    operation("copyMessage", &[Number, Text], |call, id, with| {
+    operation("moveMessages", |call, id, with| call.move_all(id, with)),
+    operation("moveMessage", |call, id, with| call.move_one(id, with)),
+    operation("copyMessage", |call, id, with| {
         call.change_one(id, with, Action::Copy(call.other_queue(with.text(1))?))
     }),
-    operation("retryMessages", &[], |call, id, _| {
+    overload("retryMessages", 0, |call, id, _| {
         call.change_all(id, None, Action::Retry)
     }),
-    operation("retryMessages", &[Text], |call, id, with| {
+    overload("retryMessages", 1, |call, id, with| {
         call.change_all(id, with.text(0), Action::Retry)
     }),
-    operation("retryMessage", &[Number], |call, id, with| {
+    operation("retryMessage", |call, id, with| {
         call.change_one(id, with, Action::Retry)
     }),
-    operation(
-        "changeMessagesPriority",
-        &[Text, Number],
-        |call, id, with| call.change_all(id, with.text(0), Action::Prioritize(priority(with)?)),
-    ),
-    operation(
-        "changeMessagePriority",
-        &[Number, Number],
-        |call, id, with| call.change_one(id, with, Action::Prioritize(priority(with)?)),
-    ),
-    operation("deliverScheduledMessages", &[Text], |call, id, with| {
+    operation("changeMessagesPriority", |call, id, with| {
+        call.change_all(id, with.text(0), Action::Prioritize(priority(with)?))
+    }),
+    operation("changeMessagePriority", |call, id, with| {
+        call.change_one(id, with, Action::Prioritize(priority(with)?))
+    }),
+    operation("deliverScheduledMessages", |call, id, with| {
         call.change_all(id, with.text(0), Action::Deliver)
     }),
-    operation("deliverScheduledMessage", &[Number], |call, id, with| {
+    operation("deliverScheduledMessage", |call, id, with| {
         call.change_one(id, with, Action::Deliver)
     }),
-    operation(
-        "sendMessage",
-        &[Map, Number, Text, Flag, Text, Text],
-        |call, id, with| call.send_to_queue(id, with),
-    ),
-    operation(
-        "sendMessage",
-        &[Map, Number, Text, Flag, Text, Text, Flag],
-        |call, id, with| call.send_to_queue(id, with),
-    ),
-    operation("listConsumersAsJSON", &[], |call, id, _| {
+    operation("sendMessage", |call, id, with| call.send_to_queue(id, with)),
+    operation("listConsumersAsJSON", |call, id, _| {
         let queue = call.queue(id)?;
         let consumers = consumer_rows(&call.router.cx, ALL);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
@@ -126,17 +94,17 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         Ok(Json::List(shown).to_string().into())
     }),
     // Earlier requests have always completed.
-    operation("flushExecutor", &[], |_, _, _| Ok(Json::Null)),
-    operation("resetMessagesAdded", &[], |call, id, _| {
+    operation("flushExecutor", |_, _, _| Ok(Json::Null)),
+    operation("resetMessagesAdded", |call, id, _| {
         call.reset(id, |counters| counters.added = 0)
     }),
-    operation("resetMessagesAcknowledged", &[], |call, id, _| {
+    operation("resetMessagesAcknowledged", |call, id, _| {
         call.reset(id, |counters| counters.acknowledged = 0)
     }),
-    operation("resetMessagesExpired", &[], |call, id, _| {
+    operation("resetMessagesExpired", |call, id, _| {
         call.reset(id, |counters| counters.expired = 0)
     }),
-    operation("resetMessagesKilled", &[], |call, id, _| {
+    operation("resetMessagesKilled", |call, id, _| {
         call.reset(id, |counters| counters.killed = 0)
     }),
 ];

@@ -4,20 +4,19 @@
 use hind_model::id::QueueId;
 use hind_model::json::Json;
 
-use super::operation;
 use crate::consumer_key::ConsumerKey;
-use crate::management::operation::Type::Text;
-use crate::management::operation::{Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation};
+use crate::management::operation::{Call, Outcome};
 use crate::queue_operation::update::reset_group;
 
-pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
-    operation("listGroupsAsJSON", &[], |call, id, _| call.groups(id)),
-    operation("resetGroup", &[Text], |call, id, with| {
+pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
+    operation("listGroupsAsJSON", |call, id, _| call.groups(id)),
+    operation("resetGroup", |call, id, with| {
         let group = with.name(0)?;
         reset_group(&mut call.router.cx, id, Some(&group));
         Ok(Json::Null)
     }),
-    operation("resetAllGroups", &[], |call, id, _| {
+    operation("resetAllGroups", |call, id, _| {
         reset_group(&mut call.router.cx, id, None);
         Ok(Json::Null)
     }),

@@ -4,12 +4,11 @@
 
 use hind_model::id::{MessageId, QueueId};
 
-use super::operation;
 use crate::failure::Failure;
 use crate::management::bulk_operation::{Form, Task};
 use crate::management::details::Extent;
-use crate::management::operation::Type::{Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::handler::{Handler, operation};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ROWS_MAX;
 
 /// The most messages that `browseMessages` returns.
@@ -17,16 +16,14 @@ const PREVIEWS_MAX: usize = 200;
 /// The most origins that `countMessagesByOrigin` returns.
 const ORIGINS_MAX: usize = 1_000;
 
-pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
-    operation("browseMessage", &[Number], |call, id, with| {
+pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
+    operation("browseMessage", |call, id, with| {
         call.browse_message(id, with)
     }),
-    operation(
-        "browseMessages",
-        &[Text, Text, Number, Number],
-        |call, id, with| call.browse_messages(id, with),
-    ),
-    operation("countMessagesByOrigin", &[], |call, id, _| {
+    operation("browseMessages", |call, id, with| {
+        call.browse_messages(id, with)
+    }),
+    operation("countMessagesByOrigin", |call, id, _| {
         let mut listing = call.listing(id, Form::CountByOrigin, None)?;
         listing.rows_max = ORIGINS_MAX;
         call.start_bulk_operation(id, Task::List(listing))

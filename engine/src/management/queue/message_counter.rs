@@ -5,29 +5,27 @@ use hind_model::id::QueueId;
 use hind_model::json::Json;
 use hind_model::time::calendar_day;
 
-use super::operation;
 use crate::failure::Failure;
+use crate::management::handler::{Handler, operation};
 use crate::management::html::{cells, escaped};
-use crate::management::operation::{Call, Operation, Outcome};
+use crate::management::operation::{Call, Outcome};
 use crate::queue::message_counter::{MessageCounter, Totals};
 
 /// A date, and the messages added in each of its hours.
 type Day = (String, [Option<u64>; 24]);
 
-pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
-    operation("listMessageCounter", &[], |call, id, _| {
-        call.counter_as_json(id)
-    }),
-    operation("listMessageCounterAsHTML", &[], |call, id, _| {
+pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
+    operation("listMessageCounter", |call, id, _| call.counter_as_json(id)),
+    operation("listMessageCounterAsHTML", |call, id, _| {
         call.counter_as_html(id)
     }),
-    operation("listMessageCounterHistory", &[], |call, id, _| {
+    operation("listMessageCounterHistory", |call, id, _| {
         call.history_as_json(id)
     }),
-    operation("listMessageCounterHistoryAsHTML", &[], |call, id, _| {
+    operation("listMessageCounterHistoryAsHTML", |call, id, _| {
         call.history_as_html(id)
     }),
-    operation("resetMessageCounter", &[], |call, id, _| {
+    operation("resetMessageCounter", |call, id, _| {
         call.counter(id)?.totals = Totals::default();
         Ok(Json::Null)
     }),

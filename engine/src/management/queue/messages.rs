@@ -8,36 +8,35 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::id::QueueId;
 use hind_model::json::Json;
 
-use super::operation;
 use crate::failure::Failure;
 use crate::management::bulk_operation::{Form, Listing, Task};
 use crate::management::filter;
+use crate::management::handler::{Handler, operation, overload};
 use crate::management::message::to_map;
-use crate::management::operation::Type::{Number, Text};
-use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ROWS_MAX;
 use crate::queue::Queue;
 
-pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
-    operation("listMessages", &[Text], |call, id, with| {
+pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
+    operation("listMessages", |call, id, with| {
         call.list_ready(id, Form::Maps, with.text(0))
     }),
-    operation("listMessagesAsJSON", &[Text], |call, id, with| {
+    operation("listMessagesAsJSON", |call, id, with| {
         call.list_ready(id, Form::MapsAsText, with.text(0))
     }),
-    operation("listScheduledMessages", &[], |call, id, _| {
+    operation("listScheduledMessages", |call, id, _| {
         call.list_scheduled(id, Form::Maps)
     }),
-    operation("listScheduledMessagesAsJSON", &[], |call, id, _| {
+    operation("listScheduledMessagesAsJSON", |call, id, _| {
         call.list_scheduled(id, Form::MapsAsText)
     }),
-    operation("listDeliveringMessages", &[], |call, id, _| {
+    operation("listDeliveringMessages", |call, id, _| {
         let held = call.delivering_messages(id)?.into_iter();
         Ok(Json::Object(
             held.map(|(name, held)| (name, Json::List(held))).collect(),
         ))
     }),
-    operation("listDeliveringMessagesAsJSON", &[], |call, id, _| {
+    operation("listDeliveringMessagesAsJSON", |call, id, _| {
         let held = call
             .delivering_messages(id)?
             .into_iter()
@@ -49,54 +48,44 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
             });
         Ok(Json::List(held.collect()).to_string().into())
     }),
-    operation("peekFirstMessageAsJSON", &[], |call, id, _| {
+    operation("peekFirstMessageAsJSON", |call, id, _| {
         call.first(id, Listing::new(Form::First, None))
     }),
-    operation("peekFirstScheduledMessageAsJSON", &[], |call, id, _| {
+    operation("peekFirstScheduledMessageAsJSON", |call, id, _| {
         let mut listing = Listing::new(Form::First, None);
         (listing.of_scheduled, listing.examined_max) = (true, EXAMINED_MAX);
         call.first(id, listing)
     }),
-    operation("countMessages", &[], |call, id, with| {
-        call.count(id, Form::Count, with)
-    }),
-    operation("countMessages", &[Text], |call, id, with| {
-        call.count(id, Form::Count, with)
-    }),
-    operation("countMessages", &[Text, Text], |call, id, with| {
+    overload("countMessages", 2, |call, id, with| {
         call.count(id, count_by(with), with)
     }),
-    operation("countDeliveringMessages", &[Text], |call, id, with| {
+    operation("countMessages", |call, id, with| {
+        call.count(id, Form::Count, with)
+    }),
+    overload("countDeliveringMessages", 1, |call, id, with| {
         call.count_delivering(id, Form::Count, with)
     }),
-    operation(
-        "countDeliveringMessages",
-        &[Text, Text],
-        |call, id, with| call.count_delivering(id, count_by(with), with),
-    ),
-    operation("browse", &[], |call, id, _| {
+    overload("countDeliveringMessages", 2, |call, id, with| {
+        call.count_delivering(id, count_by(with), with)
+    }),
+    overload("browse", 0, |call, id, _| {
         call.list_ready(id, Form::Composites, None)
     }),
-    operation("browse", &[Text], |call, id, with| {
+    overload("browse", 1, |call, id, with| {
         call.list_ready(id, Form::Composites, with.text(0))
     }),
-    operation("browse", &[Number, Number], |call, id, with| {
-        call.page(id, with)
-    }),
-    operation("browse", &[Number, Number, Text], |call, id, with| {
-        call.page(id, with)
-    }),
+    operation("browse", |call, id, with| call.page(id, with)),
 ];
 
 /// The getters of the attributes that may have to read a page.
-pub(in crate::management) const GETTERS: &[Operation<QueueId>] = &[
-    operation("getFirstMessageAge", &[], |call, id, _| {
+pub(in crate::management) const GETTERS: &[Handler<QueueId>] = &[
+    operation("getFirstMessageAge", |call, id, _| {
         call.first(id, Listing::new(Form::FirstAge, None))
     }),
-    operation("getFirstMessageTimestamp", &[], |call, id, _| {
+    operation("getFirstMessageTimestamp", |call, id, _| {
         call.first(id, Listing::new(Form::FirstTimestamp, None))
     }),
-    operation("getFirstMessageAsJSON", &[], |call, id, _| {
+    operation("getFirstMessageAsJSON", |call, id, _| {
         call.first(id, call.listing(id, Form::FirstInList, None)?)
     }),
 ];

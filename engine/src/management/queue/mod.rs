@@ -10,25 +10,22 @@ mod messages;
 
 use hind_model::id::QueueId;
 
-use super::operation::{Arguments, Call, Operation, Outcome, Type};
+use super::handler::Handler;
+use super::operation::Lookup;
 
 pub(super) use attributes::ATTRIBUTES;
 pub(super) use messages::GETTERS;
 
 /// The operation tables of a queue.
-pub(super) const OPERATIONS: &[&[Operation<QueueId>]] = &[
+pub(super) const OPERATIONS: &[&[Handler<QueueId>]] = &[
     messages::OPERATIONS,
-    GETTERS,
     control::OPERATIONS,
     groups::OPERATIONS,
     message_counter::OPERATIONS,
     inspection::OPERATIONS,
 ];
 
-const fn operation(
-    name: &'static str,
-    takes: &'static [Type],
-    does: fn(&mut Call<'_, '_>, QueueId, Arguments<'_>) -> Outcome,
-) -> Operation<QueueId> {
-    Operation { name, takes, does }
+/// The handler of an attribute that is one of the [`GETTERS`].
+pub(super) fn getter(asked: Lookup<'_>) -> Option<&'static Handler<QueueId>> {
+    GETTERS.iter().find(|it| asked.is(it.signatures.name))
 }
