@@ -12,7 +12,8 @@ import struct
 import sys
 import time
 
-from abuse import BODY_KIB_MAX, GROWTH_KIB_MAX, SILENT, SILENT_KIB_MAX, SPARE_FILES, attack, mutated
+from abuse import attack
+from support.abuse import BODY_KIB_MAX, GROWTH_KIB_MAX, SILENT, SILENT_KIB_MAX, SPARE_FILES, mutated
 from support.broker import acceptor_parameters
 from support.raw_amqp import (
     ACCEPTED, AMQP, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, ERROR, FLOW, INIT, OPEN, OUTCOME, SASL, SOURCE, TARGET, TRANSFER,

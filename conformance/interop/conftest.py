@@ -3,6 +3,7 @@
 
 import faulthandler
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -52,6 +53,11 @@ def is_selected(item, config):
     if not all(config.getoption(mark.args[0]) for mark in item.iter_markers("given")):
         return False
     return config.getoption("--step") in (None, steps.name_of(item))
+
+
+def pytest_generate_tests(metafunc):
+    if "round_seed" in metafunc.fixturenames:
+        metafunc.parametrize("round_seed", range(metafunc.config.getoption("--rounds")), indirect=True)
 
 
 def pytest_collection_modifyitems(config, items):
@@ -124,6 +130,19 @@ def setting(request):
 
     yield value
     assert set(given) <= read, f"no test has read --set {set(given) - read}"
+
+
+@pytest.fixture(scope="session")
+def first_seed(setting):
+    return setting("seed", random.SystemRandom().randrange(1 << 31))
+
+
+@pytest.fixture
+def round_seed(request, first_seed):
+    """Runs the test once for each of --rounds, with consecutive seeds."""
+    seed = first_seed + request.param
+    print(f"--set=seed={seed} --rounds=1 repeats the choices of this round, though not the moments of its kills")
+    return seed
 
 
 @pytest.fixture(autouse=True)

@@ -23,9 +23,10 @@ from measure.bystander import cpu_seconds
 from measure.report import header, row
 from measure.subject import Subject
 from measure.web import longest_turn, turn_buckets
-from measure.wire import TIMEOUT, Stomp, batches, frame, subscription
+from measure.wire import TIMEOUT, Stomp, batches, subscription
 
 from support.broker import DEFAULT_PORTS, Broker, free_offset, wait_until
+from support.raw_stomp import encode
 
 SCENARIOS = {"anycast queues": "ANYCAST", "durable subscriptions": "MULTICAST"}
 TOPIC, PROBE_PAUSE = "last", 0.02
@@ -58,18 +59,17 @@ class Node:
         if (created := self.subject.queue_count() - before) < queues:
             raise AssertionError(f"{created} of {queues} queues were created")
         self.probes: Stomp = self.subject.stomp()
-        self.probes.confirm([subscription(TOPIC, kind="MULTICAST")])
-        self.received = b""
+        self.probes.pipeline([subscription(TOPIC, kind="MULTICAST")])
 
     def probe(self) -> None:
         headers = f"destination:{TOPIC}", "destination-type:MULTICAST", "persistent:false"
-        self.probes.socket.sendall(frame("SEND", *headers, body=b"from %d;" % self.subject.pid))
+        self.probes.socket.sendall(encode("SEND", *headers, body=b"from %d;" % self.subject.pid))
 
     def known_by(self) -> int:
         """The number of nodes that know all its queues, itself included."""
         while select.select([self.probes.socket], [], [], 0)[0]:
-            self.received += self.probes.receive(1 << 16)
-        return len(set(re.findall(rb"from \d+;", self.received)))
+            self.probes.receive()
+        return len(set(re.findall(rb"from \d+;", self.probes.buffer)))
 
 
 def wait_until_known(nodes: list[Node]) -> None:

@@ -94,7 +94,8 @@ class Jms:
 
 class Stomp:
     def __init__(self, node: Broker) -> None:
-        self.client = Client(node.port("stomp"), **{"client-id": "stomp"})
+        headers: dict[str, Any] = {"client-id": "stomp"}
+        self.client = Client(node.port("stomp"), **headers)
         self.arrived: dict[str, list[str]] = defaultdict(list)
 
     def publish(self, topic: str, body: str) -> None:

@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from support.broker import DEFAULT_PORTS, Broker, Standby, free_offset, wait_until
-from support.raw_stomp import RawStomp
+from support.raw_stomp import RawStomp, login
 
 
 def member(other: int) -> list[str]:
@@ -25,7 +25,7 @@ def test_a_backup_joins_a_primary_whose_clients_are_at_the_descriptor_limit(star
         producer.connect()
         for _ in range(400):
             client = clients.enter_context(RawStomp(primary.port("stomp"), 60))
-            client.send("CONNECT\naccept-version:1.2\nhost:localhost\nheart-beat:0,0\nlogin:a\npasscode:a\n\n\0")
+            client.send(login("heart-beat:0,0"))
             client.frame()
         start_broker(Standby, create_flags=[*member(first), "--backup"], offset=second)
         producer.send("SEND\ndestination:q\ndestination-type:ANYCAST\npersistent:true\nreceipt:r\n\nx\0")

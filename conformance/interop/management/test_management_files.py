@@ -10,7 +10,7 @@ import zlib
 import pytest
 import stomp
 
-from support.broker import Broker, acceptor_parameters, changes, core_settings, wait_until
+from support.broker import acceptor_parameters, changes, core_settings, wait_until
 from support.stomp_py import Client, over_stomp
 
 PACKAGE = "org.apache.activemq.artemis.core.server.plugin.impl"
@@ -34,14 +34,13 @@ def keys(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def broker(hind, keys):
+def broker(share_broker, keys):
     """A broker that reloads nothing by itself."""
     write_keys(keys)
     configure = changes(core_settings(configuration_file_refresh_period=-1, message_counter_enabled="true", message_counter_sample_period=50),
                         acceptor_parameters("amqp", sslEnabled="true", keyStorePath=keys),
                         lambda xml: xml.replace("<acceptors>", f"{PLUGINS}<acceptors>", 1))
-    with Broker(hind, configure=configure, anonymous=False) as started:
-        yield started
+    return share_broker(configure=configure, anonymous=False)
 
 
 @pytest.fixture

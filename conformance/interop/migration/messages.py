@@ -116,7 +116,7 @@ def send_stomp(random: Random, client: RawStomp, address: str, routing: str, dra
 def send_mqtt(random: Random, client: RawMqtt, address: str, draft: Draft, is_retained: bool = False) -> None:
     """The key is the payload's first word."""
     qos = random.choice([1, 2])
-    properties = {"p3": "text/plain", "p8": "answers/here", "p9": draft.key, "p1": 1} if random.random() < 0.5 else {}
+    properties: dict[str, Any] = {"p3": "text/plain", "p8": "answers/here", "p9": draft.key, "p1": 1} if random.random() < 0.5 else {}
     client.publish(address.replace(".", "/"), text(random, draft) if draft.key else b"", qos, retain=is_retained, **properties)
     client.expect(PUBACK if qos == 1 else PUBREC)
     if qos == 2:

@@ -4,28 +4,26 @@
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 import time
 from contextlib import suppress
-from pathlib import Path
 from urllib.request import ProxyHandler, Request, build_opener
 
 import pytest
 
 from support.broker import ACTIVE, DEFAULT_PORTS, WEB_STARTED, basic, can_bind, die_with_parent, ports_at, wait_until
+from support.paths import REPOSITORY
 from support.raw_stomp import RawStomp
 
 pytestmark = pytest.mark.exclusive
 
-ROOT = Path(__file__).resolve().parents[3]
 
 
 def examples(page, heading, language):
     """The code blocks in one section of a page."""
-    text = (ROOT / page).read_text(encoding="utf-8")
+    text = (REPOSITORY / page).read_text(encoding="utf-8")
     section = text.split(f"\n{heading}\n", 1)[1].split("\n## ", 1)[0]
     blocks = re.findall(rf"^```{language}\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
     assert blocks, f"{page} has no {language} block under {heading}"
@@ -133,7 +131,7 @@ def test_the_amqp_example_prints_its_message(typed):
     assert typed(examples("docs/getting-started/clients.md", "## AMQP", "python"), (sys.executable, "-c")) == "Hello\n"
 
 
-@pytest.mark.skipif(not shutil.which("mosquitto_pub"), reason="mosquitto_pub is not installed")
+@pytest.mark.needs("mosquitto_pub")
 @pytest.mark.usefixtures("default_instance")
 def test_the_mqtt_example_prints_its_message(typed):
     assert typed(examples("docs/getting-started/clients.md", "## MQTT", "sh")) == "21.5\n"

@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Logins against a real slapd: TLS and its stores, several servers, referrals, and where roles come from."""
 
-import shutil
 import subprocess
 
 import pytest
 
-import ldap
-from support.broker import can_bind, die_with_parent, free_offset, ports_at, wait_until
+from security import ldap
+from support.broker import free_offset, ports_at
 
-pytestmark = pytest.mark.skipif(not shutil.which("slapd"), reason="slapd is not installed")
+pytestmark = pytest.mark.needs("slapd")
 
 EVE = r"""
 dn: uid=eve,ou=people,dc=example,dc=org
@@ -44,19 +43,9 @@ def directory(tmp_path, monkeypatch, slapd_settings):
     certificate, key = certify(tmp_path, "directory", "-addext", "basicConstraints=critical,CA:FALSE")
     certify(tmp_path, "broker")
     monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
-    (tmp_path / "data").mkdir()
-    settings = tmp_path / "slapd.conf"
     tls = f"TLSCertificateFile {certificate}\nTLSCertificateKeyFile {key}\n{slapd_settings.format(folder=tmp_path)}\n"
-    settings.write_text(tls + ldap.CONFIGURATION.format(schema=ldap.SCHEMA, home=tmp_path), encoding="utf-8")
-    subprocess.run(["slapadd", "-f", settings], input=(ldap.ENTRIES + EVE).encode(), check=True, timeout=60)
-    port = ports_at(free_offset())[0]
-    server = subprocess.Popen(["slapd", "-f", settings, "-h", f"ldaps://127.0.0.1:{port}", "-d", "0"], preexec_fn=die_with_parent)
-    try:
-        wait_until(lambda: not can_bind(port), 20, "slapd's start")
-        yield port
-    finally:
-        server.kill()
-        server.wait()
+    with ldap.Directory(tmp_path, "ldaps", tls, EVE) as server:
+        yield server.port
 
 
 @pytest.fixture
@@ -67,8 +56,7 @@ def start_asking(start_broker, directory):
     """
 
     def start(scheme="ldaps", protocol="", change=lambda login: login):
-        broker = start_broker(anonymous=False,
-                              configure=lambda xml: xml.replace("<security-settings>", f"<security-settings>{ldap.PERMISSIONS}", 1))
+        broker = start_broker(anonymous=False, configure=ldap.with_permissions)
         login = ldap.LOGIN.format(port=directory).replace("ldap://", f"{scheme}://")
         login = login.replace('connectionProtocol=""', f'connectionProtocol="{protocol}"')
         broker.stop()
@@ -103,7 +91,7 @@ def test_a_protocol_that_selects_no_tls_is_a_warning_of_the_start_and_of_check_c
     assert checked.returncode == 0 and checked.stdout.startswith("warn: ") and warning in checked.stdout
 
 
-@pytest.mark.skipif(not shutil.which("keytool"), reason="keytool is not installed")
+@pytest.mark.needs("keytool")
 def test_the_trust_store_of_the_jvm_replaces_that_of_the_system(start_asking, tmp_path, monkeypatch):
     store = tmp_path / "trust.p12"
     subprocess.run(["keytool", "-importcert", "-noprompt", "-file", tmp_path / "directory.pem", "-keystore", store, "-storepass", "secret"],

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
-"""paho-mqtt with its answers in queues: what a suite needs to write a scenario as a sequence of lines."""
+"""paho-mqtt with its answers in queues, so that a test reads as a sequence of commands."""
 
 import queue
 import socket
+from collections.abc import Callable, Mapping
+from typing import Any, Self
 
-from paho.mqtt.client import CallbackAPIVersion, Client, MQTTv5, MQTTv31, MQTTv311
+from paho.mqtt.client import Client, MQTTMessage, MQTTv5, MQTTv31, MQTTv311
+from paho.mqtt.enums import CallbackAPIVersion
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 from paho.mqtt.reasoncodes import ReasonCode
@@ -20,12 +23,12 @@ SILENCE = 0.3  # seconds in which nothing may arrive; what does arrive comes wit
 class Refused(Exception):
     """The broker did not let the client in; `reason` is its code."""
 
-    def __init__(self, reason):
+    def __init__(self, reason: ReasonCode) -> None:
         super().__init__(str(reason))
-        self.reason = reason.value
+        self.reason: int = reason.value
 
 
-def properties(packet, values):
+def properties(packet: int, values: Mapping[str, Any]) -> Properties:
     """Properties of that packet type, by paho's names (`SessionExpiryInterval=…`)."""
     made = Properties(packet)
     for name, value in values.items():
@@ -36,7 +39,7 @@ def properties(packet, values):
 class Will:
     """What CONNECT leaves behind; the rest are its properties by paho's names."""
 
-    def __init__(self, topic, payload, qos=0, retain=False, **values):
+    def __init__(self, topic: str, payload: str | bytes, qos: int = 0, retain: bool = False, **values: Any) -> None:
         self.topic, self.payload, self.qos, self.retain, self.values = topic, payload, qos, retain, values
 
 
@@ -45,15 +48,20 @@ class Mqtt:
 
     `session` is how long the session outlives the connection, in seconds; in 3.x any but 0 means CleanSession=0.
     `tls`: what paho is to know of certificates (`ca_certs`, `certfile`, `keyfile`). Further keywords are properties of CONNECT
-    by paho's names.
+    by paho's names. `on_message` gets each message, before its acknowledgement, instead of the queue `messages`.
     """
 
-    def __init__(self, port, client="", version="5", clean=True, session=0, will=None, keepalive=60, manual=False,
-                 websocket=False, user=USER, password=PASSWORD, tls=None, **values):
+    def __init__(self, port: int, client: str = "", version: str = "5", clean: bool = True, session: int = 0, will: Will | None = None,
+                 keepalive: int = 60, manual: bool = False, websocket: bool = False, user: str | None = USER,
+                 password: str | None = PASSWORD, tls: Mapping[str, Any] | None = None, host: str = "127.0.0.1",
+                 on_message: Callable[[MQTTMessage], None] | None = None, **values: Any) -> None:
         self.version = version
-        self.messages, self.acks, self.disconnects = queue.Queue(), queue.Queue(), queue.Queue()
-        self.published, self.connects = {}, queue.Queue()
-        old = {} if version == "5" else {"clean_session": clean and not session}
+        self.messages: queue.Queue[MQTTMessage] = queue.Queue()
+        self.acks: queue.Queue[tuple[int, list[ReasonCode]]] = queue.Queue()
+        self.disconnects: queue.Queue[tuple[bool, ReasonCode]] = queue.Queue()
+        self.connects: queue.Queue[tuple[bool, ReasonCode, Any]] = queue.Queue()
+        self.published: dict[int, ReasonCode] = {}
+        old: dict[str, Any] = {} if version == "5" else {"clean_session": clean and not session}
         self.client = Client(CallbackAPIVersion.VERSION2, client_id=client, protocol=VERSIONS[version], manual_ack=manual,
                              transport="websockets" if websocket else "tcp", reconnect_on_failure=False, **old)
         if websocket:
@@ -66,33 +74,33 @@ class Mqtt:
             self.client.will_set(will.topic, will.payload, will.qos, will.retain,
                                  properties(PacketTypes.WILLMESSAGE, will.values) if version == "5" else None)
         self.client.on_connect = lambda _c, _u, flags, reason, given: self.connects.put((flags.session_present, reason, given))
-        self.client.on_message = lambda _c, _u, message: self.messages.put(message)
+        self.client.on_message = lambda _c, _u, message: (on_message or self.messages.put)(message)
         self.client.on_subscribe = self.client.on_unsubscribe = lambda _c, _u, mid, reasons, given: self.acks.put((mid, reasons))
         self.client.on_publish = lambda _c, _u, mid, reason, given: self.published.__setitem__(mid, reason)
         self.client.on_disconnect = lambda _c, _u, flags, reason, given: self.disconnects.put((flags.is_disconnect_packet_from_server, reason))
-        extra = {}
+        extra: dict[str, Any] = {}
         if version == "5":
             if session:
                 values["SessionExpiryInterval"] = session
             extra = {"clean_start": clean, "properties": properties(PacketTypes.CONNECT, values)}
-        self.client.connect("127.0.0.1", port, keepalive, **extra)
+        self.client.connect(host, port, keepalive, **extra)
         self.client.loop_start()
         self.present, reason, self.given = self.connects.get(timeout=WAIT)
         if reason.is_failure:
             self.client.loop_stop()
             raise Refused(reason)
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.close()
 
-    def close(self, reason=0, **values):
+    def close(self, reason: int = 0, **values: Any) -> None:
         """DISCONNECT, and wait until the broker closes: what it does then is done, whatever another connection says next."""
         if self.client.is_connected():
             watched = self.watched()
-            extra = {}
+            extra: dict[str, Any] = {}
             if self.version == "5":
                 extra = {"reasoncode": ReasonCode(PacketTypes.DISCONNECT, identifier=reason),
                          "properties": properties(PacketTypes.DISCONNECT, values) if values else None}
@@ -102,35 +110,36 @@ class Mqtt:
                 wait_for_end(watched)
         self.client.loop_stop()
 
-    def watched(self):
+    def watched(self) -> socket.socket | None:
         """The connection's socket once more, which stays open when paho closes its own."""
         sock = self.client.socket()
         return sock.dup() if type(sock) is socket.socket else None  # one of TLS cannot be
 
-    def drop(self):
+    def drop(self) -> None:
         """Ends the connection without DISCONNECT."""
-        self.client.socket().shutdown(socket.SHUT_RDWR)
+        sock: Any = self.client.socket()
+        sock.shutdown(socket.SHUT_RDWR)
         self.gone()
         self.client.loop_stop()
 
-    def gone(self, seconds=WAIT):
+    def gone(self, seconds: float = WAIT) -> tuple[bool, int]:
         """Waits for the end of the connection: whether the broker said so with a DISCONNECT, and its reason."""
         said, reason = self.disconnects.get(timeout=seconds)
         return said, reason.value
 
-    def publish(self, topic, payload=b"", qos=1, retain=False, **values):
+    def publish(self, topic: str, payload: str | bytes = b"", qos: int = 1, retain: bool = False, **values: Any) -> int:
         """Publishes and waits until the exchange is over; the answer is the reason code."""
-        extra = {"properties": properties(PacketTypes.PUBLISH, values)} if values else {}
+        extra: dict[str, Any] = {"properties": properties(PacketTypes.PUBLISH, values)} if values else {}
         info = self.client.publish(topic, payload, qos, retain, **extra)
         info.wait_for_publish(WAIT)
         assert info.is_published(), f"no acknowledgement of {payload[:40]!r} to {topic}"
         reason = self.published.get(info.mid)
         return reason.value if reason else 0
 
-    def subscribe(self, topic, qos=1, identifier=None, **options):
+    def subscribe(self, topic: str, qos: int = 1, identifier: int | None = None, **options: Any) -> int:
         """Subscribes; the answer is the reason code. `options` by paho's names (`noLocal`, `retainAsPublished`, `retainHandling`)."""
         if self.version == "5":
-            extra = {"options": SubscribeOptions(qos, **options)}
+            extra: dict[str, Any] = {"options": SubscribeOptions(qos, **options)}
             if identifier:
                 extra["properties"] = properties(PacketTypes.SUBSCRIBE, {"SubscriptionIdentifier": identifier})
             _, mid = self.client.subscribe(topic, **extra)
@@ -138,27 +147,27 @@ class Mqtt:
             _, mid = self.client.subscribe(topic, qos)
         return self.ack(mid)
 
-    def unsubscribe(self, topic):
+    def unsubscribe(self, topic: str) -> int:
         _, mid = self.client.unsubscribe(topic)
         return self.ack(mid)
 
-    def ack(self, mid):
+    def ack(self, mid: int | None) -> int:
         acknowledged, reasons = self.acks.get(timeout=WAIT)
         assert acknowledged == mid, (acknowledged, mid)
         return reasons[0].value if reasons else 0
 
-    def message(self, seconds=WAIT):
+    def message(self, seconds: float = WAIT) -> MQTTMessage:
         """The next message; raises `queue.Empty` when none comes."""
         return self.messages.get(timeout=seconds)
 
-    def payloads(self, count):
+    def payloads(self, count: int) -> list[str]:
         return [self.message().payload.decode() for _ in range(count)]
 
-    def settle(self, message):
+    def settle(self, message: MQTTMessage) -> None:
         """Acknowledges, where the client was made with `manual=True`."""
         self.client.ack(message.mid, message.qos)
 
-    def assert_silent(self, seconds=SILENCE):
+    def assert_silent(self, seconds: float = SILENCE) -> None:
         try:
             message = self.messages.get(timeout=seconds)
         except queue.Empty:
@@ -166,7 +175,7 @@ class Mqtt:
         raise AssertionError(f"nothing should arrive, came {message.topic}: {message.payload[:80]!r}")
 
 
-def wait_for_end(sock):
+def wait_for_end(sock: socket.socket) -> None:
     """Reads until the peer closes."""
     sock.settimeout(WAIT)
     try:
@@ -178,5 +187,5 @@ def wait_for_end(sock):
         sock.close()
 
 
-def user_properties(message):
+def user_properties(message: MQTTMessage) -> list[tuple[str, str]]:
     return getattr(message.properties, "UserProperty", [])

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""MQTT by bytes: a socket and the few lines needed to write and read packets, for what a polite client never does."""
+"""The hand-written MQTT client, for packets that no library sends."""
 
 import socket
 import struct
 import time
+from collections.abc import Mapping
+from typing import Any, Self
 
 CONNECT, CONNACK, PUBLISH, PUBACK, PUBREC, PUBREL, PUBCOMP, SUBSCRIBE, SUBACK = range(1, 10)
 UNSUBSCRIBE, UNSUBACK, PINGREQ, PINGRESP, DISCONNECT, AUTH = range(10, 16)
@@ -14,7 +16,7 @@ WIDTHS = {0x01: 1, 0x02: 4, 0x11: 4, 0x13: 2, 0x17: 1, 0x18: 4, 0x19: 1, 0x21: 2
           0x29: 1, 0x2A: 1}
 
 
-def variable(value):
+def variable(value: int) -> bytes:
     out = bytearray()
     while True:
         out.append(value % 128 | (0x80 if value > 127 else 0))
@@ -23,16 +25,16 @@ def variable(value):
             return bytes(out)
 
 
-def text(value):
+def text(value: str | bytes) -> bytes:
     data = value.encode() if isinstance(value, str) else value
     return struct.pack(">H", len(data)) + data
 
 
-def packet(kind, body=b"", flags=0):
+def packet(kind: int, body: bytes = b"", flags: int = 0) -> bytes:
     return bytes([kind << 4 | flags]) + variable(len(body)) + body
 
 
-def written(values):
+def written(values: Mapping[int, Any]) -> bytes:
     """Properties of numbers and texts, by identifier."""
     out = b""
     for identifier, value in values.items():
@@ -44,10 +46,14 @@ def written(values):
 class Packet:
     """One that arrived: its kind, flags and body, and the fields of the few kinds that the suites look into."""
 
-    def __init__(self, first, body, version):
+    def __init__(self, first: int, body: bytes, version: int) -> None:
         self.kind, self.flags, self.body, self.version = first >> 4, first & 15, body, version
-        self.topic = self.payload = self.id = None
-        self.reason, self.properties = 0, {}
+        # None in a kind of packet that lacks the field.
+        self.topic: Any = None
+        self.payload: Any = None
+        self.id: Any = None
+        self.reason = 0
+        self.properties: dict[int, Any] = {}
         if self.kind == PUBLISH:
             self.read_publish()
         elif self.kind == CONNACK:
@@ -66,14 +72,14 @@ class Packet:
     dup = property(lambda self: bool(self.flags & 8))
     retain = property(lambda self: bool(self.flags & 1))
 
-    def read_publish(self):
+    def read_publish(self) -> None:
         length = int.from_bytes(self.body[:2], "big")
         self.topic, rest = self.body[2:2 + length].decode(), self.body[2 + length:]
         if self.qos:
             self.id, rest = int.from_bytes(rest[:2], "big"), rest[2:]
         self.payload = self.read_properties(rest)
 
-    def read_properties(self, data):
+    def read_properties(self, data: bytes) -> bytes:
         """Takes properties off the front and returns the rest; a repeated one keeps its last value."""
         if self.version != 5 or not data:
             return data
@@ -94,11 +100,11 @@ class Packet:
                     at += 2 + length
         return data[end:]
 
-    def __repr__(self):
+    def __repr__(self) -> str:
         return f"packet {self.kind} flags {self.flags} {self.body[:40]!r}"
 
 
-def read_variable(data, at):
+def read_variable(data: bytes, at: int) -> tuple[int, int]:
     value = shift = 0
     while True:
         value |= (data[at] & 127) << shift
@@ -111,24 +117,25 @@ def read_variable(data, at):
 class RawMqtt:
     """One connection; what arrives is kept until it is asked for."""
 
-    def __init__(self, port, version=5, seconds=10):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=seconds)
+    def __init__(self, port: int, version: int = 5, seconds: float = 10, host: str = "127.0.0.1") -> None:
+        self.socket = socket.create_connection((host, port), timeout=seconds)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.version, self.seconds, self.buffer = version, seconds, b""
 
-    def __enter__(self):
+    def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_):
+    def __exit__(self, *_: object) -> None:
         self.close()
 
-    def close(self):
+    def close(self) -> None:
         self.socket.close()
 
-    def send(self, data):
+    def send(self, data: bytes) -> None:
         self.socket.sendall(data)
 
-    def connect(self, client, clean=True, keepalive=60, will=None, **values):
+    def connect(self, client: str, clean: bool = True, keepalive: int = 60, will: tuple[str, str | bytes] | None = None,
+                **values: Any) -> Packet:
         """CONNECT with these properties (`p17=60`: identifier 17); `will` is (topic, payload). The answer is the CONNACK."""
         flags = 0xC0 | (2 if clean else 0) | (4 if will else 0)
         body = text("MQIsdp" if self.version == 3 else "MQTT") + bytes([self.version, flags]) + struct.pack(">H", keepalive)
@@ -138,23 +145,24 @@ class RawMqtt:
         self.send(packet(CONNECT, body + text("a") + text("a")))
         return self.expect(CONNACK)
 
-    def properties(self, values):
+    def properties(self, values: Mapping[int, Any]) -> bytes:
         return written(values) if self.version == 5 else b""
 
-    def subscribe(self, topic, options=1, identifier=1):
+    def subscribe(self, topic: str, options: int = 1, identifier: int = 1) -> int:
         self.send(packet(SUBSCRIBE, struct.pack(">H", identifier) + self.properties({}) + text(topic) + bytes([options]), 2))
         return self.expect(SUBACK).reason
 
-    def publish(self, topic, payload, qos=1, identifier=1, dup=False, retain=False, **values):
+    def publish(self, topic: str, payload: str | bytes, qos: int = 1, identifier: int = 1, dup: bool = False, retain: bool = False,
+                **values: Any) -> None:
         """Writes a PUBLISH; waits for nothing."""
         body = text(topic) + (struct.pack(">H", identifier) if qos else b"") + self.properties(numbered(values))
         self.send(packet(PUBLISH, body + (payload if isinstance(payload, bytes) else payload.encode()), dup << 3 | qos << 1 | retain))
 
-    def answer(self, kind, identifier, reason=0):
+    def answer(self, kind: int, identifier: int, reason: int = 0) -> None:
         body = struct.pack(">H", identifier) + (bytes([reason]) if reason else b"")
         self.send(packet(kind, body, 2 if kind == PUBREL else 0))
 
-    def packet(self, seconds=None):
+    def packet(self, seconds: float | None = None) -> Packet | None:
         """The next packet; None when the peer closed; raises TimeoutError when none comes."""
         end = time.monotonic() + (self.seconds if seconds is None else seconds)
         while True:
@@ -170,7 +178,7 @@ class RawMqtt:
                 return None
             self.buffer += data
 
-    def take(self):
+    def take(self) -> Packet | None:
         for at in range(1, min(len(self.buffer), 5)):
             if self.buffer[at] < 128:
                 length, start = read_variable(self.buffer, 1)
@@ -180,23 +188,23 @@ class RawMqtt:
                 return Packet(first, body, self.version)
         return None
 
-    def expect(self, kind, seconds=None):
+    def expect(self, kind: int, seconds: float | None = None) -> Packet:
         """The next packet, which must be of this kind."""
         came = self.packet(seconds)
         assert came is not None, f"wanted a packet {kind}, the broker closed the connection"
         assert came.kind == kind, f"wanted a packet {kind}, got {came}"
         return came
 
-    def assert_silent(self, seconds=0.3):
+    def assert_silent(self, seconds: float = 0.3) -> None:
         try:
             came = self.packet(seconds)
         except TimeoutError:
             return
         raise AssertionError(f"nothing should arrive, came {came}")
 
-    def closed(self, seconds=None):
+    def closed(self, seconds: float | None = None) -> int:
         """Whether the peer closes within the time; the answer is the reason of its DISCONNECT, True without one."""
-        reason = True
+        reason: int = True
         try:
             while (came := self.packet(seconds)) is not None:
                 reason = came.reason if came.kind == DISCONNECT else reason
@@ -205,5 +213,5 @@ class RawMqtt:
         return reason
 
 
-def numbered(values):
+def numbered(values: Mapping[str, Any]) -> dict[int, Any]:
     return {int(name[1:]): value for name, value in values.items()}

@@ -312,7 +312,7 @@ def mqtt_client(writer: Writer, client: str, version: int = 4, clean: bool = Fal
 
 
 def publish(client: RawMqtt, topic: str, payload: str, qos: int = 1, retain: bool = False, **properties: str) -> None:
-    client.publish(topic, payload, qos, retain=retain, **properties)
+    client.publish(topic, payload, qos, identifier=1, dup=False, retain=retain, **properties)
     client.expect(PUBACK if qos == 1 else PUBREC)
     if qos == 2:
         client.answer(PUBREL, 1)

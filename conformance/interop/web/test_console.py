@@ -52,14 +52,12 @@ class WithViewer(Broker):
 
 
 @pytest.fixture(scope="module")
-def broker(hind):
+def broker(share_broker):
     configure = changes(
         address_setting("paged", max_size_messages=10, address_full_policy="PAGE"),
         address_setting("secret", management_message_attribute_size_limit=0),
     )
-    with WithViewer(hind, ["--no-autotune", "--name", "console"], configure=configure) as running:
-        yield running
-        running.print_log()
+    return share_broker(WithViewer, create_flags=["--no-autotune", "--name", "console"], configure=configure)
 
 
 @pytest.fixture(scope="module")

@@ -11,8 +11,8 @@ from contextlib import ExitStack, closing, suppress
 
 import pytest
 
-from frozen_disk import file_system, frozen
 from support.broker import Broker, core_settings, wait_until
+from support.disk import file_system, frozen
 from support.raw_stomp import RawStomp
 from support.stomp_py import Client, over_stomp
 from witnessed_pair import CREDENTIALS, WitnessedPair
@@ -60,10 +60,7 @@ def stack():
 
 @pytest.fixture
 def volume(stack):
-    try:
-        return stack.enter_context(file_system())
-    except (subprocess.CalledProcessError, FileNotFoundError) as error:
-        pytest.skip(f"cannot mount a file system: {error}")
+    return stack.enter_context(file_system())
 
 
 def test_a_stopped_acceptor_and_a_graceful_shutdown_are_named(start_broker):
@@ -80,31 +77,31 @@ def test_a_stopped_acceptor_and_a_graceful_shutdown_are_named(start_broker):
     assert broker.process.wait(SECONDS) == 0
 
 
-def test_a_frozen_disk_is_named_at_the_start_and_while_serving(hind, volume):
-    with Broker(hind, ["--data", str(volume / "data")]) as broker:
-        with RawStomp(broker.port("stomp"), SECONDS) as client:
-            client.connect()
-            with frozen(volume):
-                client.send(SEND)
-                expect(broker, "journal-stuck", "readyz healthz")
-            client.expect("RECEIPT")
-        expect(broker)
-        broker.kill9()
+def test_a_frozen_disk_is_named_at_the_start_and_while_serving(volume, start_broker):
+    broker = start_broker(create_flags=["--data", str(volume / "data")])
+    with RawStomp(broker.port("stomp"), SECONDS) as client:
+        client.connect()
         with frozen(volume):
-            broker.launch()
-            expect(broker, "starting", "readyz healthz")
-        expect(broker)
+            client.send(SEND)
+            expect(broker, "journal-stuck", "readyz healthz")
+        client.expect("RECEIPT")
+    expect(broker)
+    broker.kill9()
+    with frozen(volume):
+        broker.launch()
+        expect(broker, "starting", "readyz healthz")
+    expect(broker)
 
 
-def test_a_disk_that_another_program_fills_is_named_before_the_next_scan(hind, volume):
+def test_a_disk_that_another_program_fills_is_named_before_the_next_scan(volume, start_broker):
     settings = core_settings(disk_scan_period=3_600_000, max_disk_usage=75, journal_file_size="1M")
-    with Broker(hind, ["--data", str(volume / "data")], configure=settings) as broker:
-        expect(broker)
-        free = int(re.search(r"^artemis_disk_free_bytes\S* (\d+)", get(broker, "/metrics")[1], re.MULTILINE)[1])
-        subprocess.run(["fallocate", "--length", str(free - (16 << 20)), volume / "foreign"], check=True)
-        expect(broker, "disk-full", "healthz")
-        (volume / "foreign").unlink()
-        expect(broker)
+    broker = start_broker(create_flags=["--data", str(volume / "data")], configure=settings)
+    expect(broker)
+    free = int(re.search(r"^artemis_disk_free_bytes\S* (\d+)", get(broker, "/metrics")[1], re.MULTILINE)[1])
+    subprocess.run(["fallocate", "--length", str(free - (16 << 20)), volume / "foreign"], check=True)
+    expect(broker, "disk-full", "healthz")
+    (volume / "foreign").unlink()
+    expect(broker)
 
 
 def test_the_faults_of_a_pair_with_a_witness_are_named(hind, tmp_path, stack):

@@ -22,11 +22,10 @@ QUEUES = f"{DOMAIN}:subcomponent=queues,*"
 
 
 @pytest.fixture(scope="module")
-def web(hind):
+def web(share_broker):
     audit = "logger.resource.name = org.apache.activemq.audit.resource\nlogger.resource.level = INFO\n"
     log = "rootLogger = INFO, console\nappender.console.type = Console\nappender.console.name = console\n" + audit
-    with Managed(hind, {"management.xml": READERS, "log4j2.properties": log}) as broker:
-        yield broker
+    return share_broker(Managed, files={"management.xml": READERS, "log4j2.properties": log})
 
 
 def statuses(broker, requests, user=None):

@@ -4,24 +4,22 @@
 import gzip
 import json
 import re
-import shutil
 import subprocess
 import urllib.parse
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress
-from pathlib import Path
 
 import pytest
 
 from arbiter_tls import Server
 from lock_services import free_port
-from support.broker import Broker, address_setting, changes, core_settings, wait_until
+from support.broker import address_setting, changes, core_settings, wait_until
+from support.paths import REPOSITORY
 from support.stomp_py import Client, over_stomp
 from witnessed_pair import WitnessedPair
 
-ROOT = Path(__file__).parents[3]
-RULES, DASHBOARD = ROOT / "monitoring/alerts.yml", ROOT / "monitoring/grafana-dashboard.json"
+RULES, DASHBOARD = REPOSITORY / "monitoring/alerts.yml", REPOSITORY / "monitoring/grafana-dashboard.json"
 SECONDS = 60
 AWKWARD = 'a"} 1,b="\\n <é€>\\'
 PLUGIN = '<plugin class-name="com.redhat.amq.broker.core.server.metrics.plugins.ArtemisPrometheusMetricsPlugin"/>'
@@ -37,19 +35,18 @@ OF_ARTEMIS = {
         messages_killed messages_expired consumer_count""",
 }
 
-needs_prometheus = pytest.mark.skipif(not shutil.which("prometheus"), reason="prometheus is not installed")
+needs_prometheus = pytest.mark.needs("prometheus")
 
 
 @pytest.fixture(scope="module")
-def broker(hind):
+def broker(share_broker):
     settings = changes(
         core_settings(metrics=PLUGIN, message_expiry_scan_period=50),
         address_setting("hidden", enable_metrics="false"),
         address_setting("full", max_size_bytes=1, address_full_policy="DROP"),
         address_setting("lossy", max_delivery_attempts=1, dead_letter_address="nowhere", expiry_address="nowhere"),
         address_setting("ring", default_ring_size=1))
-    with Broker(hind, configure=settings) as broker:
-        yield broker
+    return share_broker(configure=settings)
 
 
 @pytest.fixture
@@ -206,7 +203,7 @@ def test_prometheus_has_data_for_the_whole_dashboard_and_raises_the_alerts(hind,
         names = set(prometheus.get("label/__name__/values"))
         absent = {"artemis_address_dropped_messages_total", "artemis_bridge_up", "artemis_bridge_waiting_messages"}
         assert set(re.findall(r"\b(?:artemis|process)_\w+", RULES.read_text())) - absent <= names
-        documented = set(re.findall(r"`(\w+)", (ROOT / "docs/guides/monitoring.md").read_text()))
+        documented = set(re.findall(r"`(\w+)", (REPOSITORY / "docs/guides/monitoring.md").read_text()))
         families = re.findall(r"^# TYPE (\w+)", scrape(pair.primary), re.MULTILINE)
         assert [name for name in families if name not in documented] == []
 

@@ -10,15 +10,14 @@ import subprocess
 import time
 from contextlib import ExitStack
 from http.cookies import SimpleCookie
-from pathlib import Path
 from urllib.parse import urlencode
 
 import pytest
 
 from support.broker import ACTIVE, PASSWORD, USER, WEB_PORT, WEB_STARTED, Broker, free_offset, wait_until
+from support.paths import TLS_SAMPLES
 from support.stomp_py import Client, over_stomp
 
-SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
 VERSION = "/console/jolokia/version"
 BROWSER = "Mozilla/5.0 (X11; Linux x86_64)"
 CERTIFICATE_REALM = """
@@ -85,7 +84,7 @@ class Browser:
 
 
 @pytest.fixture(scope="module")
-def web(hind):
+def web(share_broker):
     """A broker that admits guests on its acceptors, with an audit log and a request log."""
     def prepare(broker):
         broker.append("artemis-users.properties", "\nann = one\nbob = two\n")
@@ -95,9 +94,9 @@ def web(hind):
         log = '<request-log filename="${artemis.instance}/log/requests.log" extended="true" ignorePaths="/unlogged/*"/>'
         broker.edit("bootstrap.xml", "</web>", f"{log}</web>")
 
-    with Edited(hind, prepare) as broker:
-        broker.wait_for_web()
-        yield broker
+    broker = share_broker(Edited, prepare=prepare)
+    broker.wait_for_web()
+    return broker
 
 
 def connect(broker, sent=b""):
@@ -273,7 +272,7 @@ def test_a_busy_port_is_an_error_and_is_taken_when_it_is_free(start_broker):
 def test_a_client_certificate_logs_in_under_tls_with_a_masked_store_password(start_broker):
     def prepare(broker):
         for name in ("server.p12", "authority.pem"):
-            shutil.copy(SAMPLES / name, broker.instance / "etc")
+            shutil.copy(TLS_SAMPLES / name, broker.instance / "etc")
         masked = broker.command("mask", "store-secret").split("result:")[1].strip()
         stores = f'keyStorePath="server.p12" keyStorePassword="ENC({masked})" clientAuth="true" trustStorePath="authority.pem"'
         broker.edit("bootstrap.xml", 'uri="http:', f'{stores} uri="https:')
@@ -286,10 +285,10 @@ def test_a_client_certificate_logs_in_under_tls_with_a_masked_store_password(sta
         broker.append("artemis.profile", 'JAVA_ARGS="$JAVA_ARGS -Dhawtio.realm=certificates"\n')
 
     broker = start_broker(Edited, prepare=prepare)
-    tls = ssl.create_default_context(cafile=SAMPLES / "server-certificate.pem")
+    tls = ssl.create_default_context(cafile=TLS_SAMPLES / "server-certificate.pem")
     with pytest.raises((ssl.SSLError, ConnectionError)):
         broker.http("/livez", tls=tls)
-    tls.load_cert_chain(SAMPLES / "client.pem", SAMPLES / "client-key.pem")
+    tls.load_cert_chain(TLS_SAMPLES / "client.pem", TLS_SAMPLES / "client-key.pem")
     assert broker.http(VERSION, login=None, tls=tls).json()["status"] == 200
     browser = Browser(broker, tls)
     assert "; Secure" in browser.request("/console/login").headers["Set-Cookie"]

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from multiprocessing.connection import Connection
 
 from measure.subject import Subject
-from measure.wire import Stomp, frame, subscription
+from measure.wire import Stomp, subscription
+from support.raw_stomp import encode
 
 PAUSE = 0.004
 
@@ -20,8 +21,8 @@ def cpu_seconds(pid: int) -> float:
 def round_trips(port: int, pid: int, parent: Connection) -> None:
     """Reports when it is ready, and its costliest round trip when it is told to stop."""
     client = Stomp(port)
-    client.confirm([subscription("echo", kind="MULTICAST")])
-    echo = frame("SEND", "destination:echo", "destination-type:MULTICAST", "persistent:false", body=b"echo")
+    client.pipeline([subscription("echo", kind="MULTICAST")])
+    echo = encode("SEND", "destination:echo", "destination-type:MULTICAST", "persistent:false", body=b"echo")
 
     def trip() -> float:
         before = cpu_seconds(pid)

@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable, Iterator
 
 from measure.subject import QUEUE, SHARED_TOPIC, Subject
-from measure.wire import frame, message, subscription
+from measure.wire import message, subscription
+from support.raw_stomp import encode
 
 Operation = Callable[[], object]
 
@@ -21,7 +22,7 @@ def expired(subject: Subject, count: int) -> Operation:
             due = time.time() + 1
             yield from [message(QUEUE, f"expires:{int(due * 1000)}")] * min(1000, count - first)
 
-    subject.admin.confirm(short_lived())
+    subject.admin.pipeline(short_lived())
     subject.add_messages(1)
     consumer = subject.stomp()
     subject.wait("the last message has expired", lambda: time.time() > due)
@@ -37,11 +38,11 @@ def expired(subject: Subject, count: int) -> Operation:
 
 
 def commit(subject: Subject, count: int) -> Operation:
-    subject.admin.confirm([frame("BEGIN", "transaction:all")])
+    subject.admin.pipeline([encode("BEGIN", "transaction:all")])
     subject.add_messages(count, "transaction:all")
 
     def finish() -> None:
-        subject.admin.confirm([frame("COMMIT", "transaction:all")])
+        subject.admin.pipeline([encode("COMMIT", "transaction:all")])
         subject.wait("all are in the queue", lambda: subject.message_count() == count)
 
     return finish
@@ -54,7 +55,7 @@ def acknowledge(subject: Subject, count: int) -> Operation:
     last = re.findall(rb"\nack:(.*)", consumer.read(b"MESSAGE", count))[0].decode()
 
     def finish() -> None:
-        consumer.confirm([frame("ACK", f"id:{last}")])
+        consumer.pipeline([encode("ACK", f"id:{last}")])
         subject.wait("the queue is empty", lambda: subject.message_count() == 0)
 
     return finish

@@ -43,7 +43,7 @@ class Subject:
         wait_until(condition, TIMEOUT, what, pause=0.02)
 
     def add_messages(self, count: int, *headers: str, size: int = 100) -> None:
-        self.admin.confirm(itertools.repeat(message(QUEUE, *headers, size=size), count))
+        self.admin.pipeline(itertools.repeat(message(QUEUE, *headers, size=size), count))
 
     def add_queues(self, count: int, name: Callable[[int], str] = "queue.{}".format) -> None:
         """Durable and empty, each with its own address. Management creates them, since a queue that has had a consumer is larger."""

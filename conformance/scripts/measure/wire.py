@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""STOMP and MQTT clients that pipeline their requests and parse little, so that the broker is the slower side."""
+"""Pipelined requests over the interop suite's STOMP and MQTT clients. They parse little, so that the broker is the slower side."""
 
 import itertools
 import json
@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from support.broker import PASSWORD, USER
+from support.raw_mqtt import CONNECT, PUBLISH, SUBACK, SUBSCRIBE, RawMqtt, packet, text
+from support.raw_stomp import RawStomp, encode
 
 TIMEOUT = 300
 
@@ -20,62 +22,44 @@ def batches(items: Iterable[bytes], size: int) -> Iterator[list[bytes]]:
         yield batch
 
 
-class Link:
-    def __init__(self, port: int) -> None:
-        self.socket = socket.socket()
-        self.socket.settimeout(TIMEOUT)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # Closing resets the connection: a million sockets in TIME_WAIT would use up the ports.
-        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        self.socket.connect(("127.0.0.1", port))
-
-    def receive(self, most: int) -> bytes:
-        if data := self.socket.recv(most):
-            return data
-        raise ConnectionError("the broker closed the connection")
-
-    def close(self) -> None:
-        self.socket.close()
-
-
-def frame(command: str, *headers: str, body: bytes = b"") -> bytes:
-    return "\n".join([command, *headers, "", ""]).encode() + body + b"\0"
+def reset_on_close(connection: socket.socket) -> None:
+    """A million sockets in TIME_WAIT would use up the ports."""
+    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
 
 def message(queue: str, *headers: str, size: int = 100) -> bytes:
-    return frame("SEND", f"destination:{queue}", "destination-type:ANYCAST", "persistent:true", *headers, body=b"m" * size)
+    return encode("SEND", f"destination:{queue}", "destination-type:ANYCAST", "persistent:true", *headers, body=b"m" * size)
 
 
 def subscription(address: str, *headers: str, kind: str = "ANYCAST") -> bytes:
-    return frame("SUBSCRIBE", f"id:{address}", f"destination:{address}", f"subscription-type:{kind}", *headers)
+    return encode("SUBSCRIBE", f"id:{address}", f"destination:{address}", f"subscription-type:{kind}", *headers)
 
 
-class Stomp(Link):
+class Stomp(RawStomp):
     """Bodies must not contain NUL."""
 
     def __init__(self, port: int) -> None:
-        super().__init__(port)
-        self.unread = b""
+        super().__init__(port, TIMEOUT)
+        reset_on_close(self.socket)
         self.replies = ""
         # Without a heart-beat of an hour, the broker would close a connection that is idle during a long measurement.
-        login = f"login:{USER}", f"passcode:{PASSWORD}"
-        self.socket.sendall(frame("CONNECT", "accept-version:1.2", "host:localhost", "heart-beat:3600000,0", *login))
-        self.read(b"CONNECTED")
+        self.connect("1.2", "heart-beat:3600000,0")
 
     def read(self, command: bytes, count: int = 1) -> bytes:
         """Reads `count` frames and returns the last, which must have that command."""
-        while (whole := self.unread.count(b"\0")) < count:
-            done, _, rest = self.unread.rpartition(b"\0")
+        while (whole := self.buffer.count(b"\0")) < count:
+            done, _, rest = self.buffer.rpartition(b"\0")
             if done.rpartition(b"\0")[2].lstrip().startswith(b"ERROR"):
                 raise ConnectionError(done.rpartition(b"\0")[2].decode())
             count -= whole
-            self.unread = rest + self.receive(1 << 16)
-        *_, last, self.unread = self.unread.split(b"\0", count)
+            self.buffer = rest
+            self.receive(most=1 << 16)
+        *_, last, self.buffer = self.buffer.split(b"\0", count)
         if not last.lstrip().startswith(command):
             raise ConnectionError(f"expected {command!r}, got {last[:300]!r}")
         return last
 
-    def confirm(self, frames: Iterable[bytes]) -> None:
+    def pipeline(self, frames: Iterable[bytes]) -> None:
         """Sends the frames, two batches at a time, and returns when the last has its receipt."""
         outstanding = False
         for batch in batches(frames, 1000):
@@ -90,9 +74,9 @@ class Stomp(Link):
     def request(self, resource: str, operation: str, *parameters: object) -> bytes:
         if not self.replies:
             self.replies = f"replies.{uuid.uuid4().hex}"
-            self.confirm([subscription(self.replies, kind="MULTICAST")])
+            self.pipeline([subscription(self.replies, kind="MULTICAST")])
         headers = [f"reply-to:{self.replies}", f"_AMQ_ResourceName:{resource}", f"_AMQ_OperationName:{operation}"]
-        return frame("SEND", "destination:activemq.management", *headers, body=json.dumps(parameters).encode())
+        return encode("SEND", "destination:activemq.management", *headers, body=json.dumps(parameters).encode())
 
     def manage(self, resource: str, operation: str, *parameters: object) -> Any:
         self.socket.sendall(self.request(resource, operation, *parameters))
@@ -102,41 +86,33 @@ class Stomp(Link):
         return json.loads(body)[0]
 
 
-def string(value: str) -> bytes:
-    return len(value).to_bytes(2) + value.encode("ascii")
-
-
-def packet(first: int, body: bytes) -> bytes:
-    head, rest = bytearray([first]), len(body)
-    while rest > 127:
-        head.append(rest & 127 | 128)
-        rest >>= 7
-    return bytes([*head, rest]) + body
-
-
-class Mqtt(Link):
+class Mqtt:
     """MQTT 3.1.1 at QoS 1. The constructor does not wait for CONNACK: the first reply is read together with it."""
 
     def __init__(self, port: int, client: str, clean: bool) -> None:
-        super().__init__(port)
+        self.socket = RawMqtt(port, seconds=TIMEOUT).socket
+        reset_on_close(self.socket)
         flags = bytes([4, 0xC2 if clean else 0xC0, 0, 0])
-        self.socket.sendall(packet(0x10, string("MQTT") + flags + string(client) + string(USER) + string(PASSWORD)))
+        self.socket.sendall(packet(CONNECT, text("MQTT") + flags + text(client) + text(USER) + text(PASSWORD)))
         self.expected = bytearray(b"\x20\2\0\0")
 
+    def close(self) -> None:
+        self.socket.close()
+
     def subscribe(self, filters: list[str]) -> None:
-        self.socket.sendall(packet(0x82, b"\0\1" + b"".join(string(each) + b"\1" for each in filters)))
-        self.expected += packet(0x90, b"\0\1" + b"\1" * len(filters))
+        self.socket.sendall(packet(SUBSCRIBE, b"\0\1" + b"".join(text(each) + b"\1" for each in filters), 2))
+        self.expected += packet(SUBACK, b"\0\1" + b"\1" * len(filters))
 
     def publish(self, topics: list[str], size: int, retain: bool = False) -> None:
         ids = [number.to_bytes(2) for number in range(1, len(topics) + 1)]
-        packets = (packet(0x32 | retain, string(topic) + id + b"m" * size) for topic, id in zip(topics, ids, strict=True))
+        packets = (packet(PUBLISH, text(topic) + id + b"m" * size, 2 | retain) for topic, id in zip(topics, ids, strict=True))
         self.socket.sendall(b"".join(packets))
         self.expected += b"".join(b"\x40\2" + id for id in ids)
 
     def confirm(self) -> None:
         """Waits until everything sent so far has been granted."""
         while self.expected:
-            data = self.receive(len(self.expected))
-            if not self.expected.startswith(data):
+            data = self.socket.recv(len(self.expected))
+            if not data or not self.expected.startswith(data):
                 raise ConnectionError(f"expected {self.expected[:20].hex()}, got {data[:20].hex()}")
             del self.expected[: len(data)]

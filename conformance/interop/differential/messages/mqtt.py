@@ -48,7 +48,7 @@ class Subscriber:
         if "MessageExpiryInterval" in properties:
             answer["MessageExpiryInterval"] = f"{round(properties['MessageExpiryInterval'] / 3600)} h"
         answer |= {f"user property {name}": value for name, value in properties.get("UserProperty", [])}
-        return answer | {"topic": message.topic, "qos": message.qos, "retain": message.retain, "body": self.cell.describe(message.payload)}
+        return answer | {"topic": message.topic, "qos": message.qos, "retain": message.retain, "body": self.cell.describe(bytes(message.payload))}
 
     def close(self) -> None:
         self.client.close()
