@@ -4,6 +4,7 @@
 mod conversion;
 mod download;
 mod embedding;
+mod holdback;
 pub mod options;
 mod text;
 mod upload;
@@ -24,6 +25,8 @@ use crate::time::{Instant, Now};
 pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder, ZlibError};
 pub use download::Download;
 pub use embedding::{Changes, EmbeddedReader, Embedding};
+#[doc(hidden)]
+pub use holdback::{Holdback, HoldsBack};
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 pub use upload::UploadWindow;
 

@@ -7,12 +7,11 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes, BytesMut};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
-use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
 use crate::codec::{self, Disconnect, Frame, Kind, Limits, Packet, Publish, Reason, Version};
-use crate::download::Outgoing;
 use crate::fault::Fault;
 use crate::handshake::ConnectRequest;
 use crate::keep_alive::KeepAlive;
@@ -31,7 +30,8 @@ use crate::upload::Upload;
 /// While the broker blocks producers, packets are processed up to the first PUBLISH, and then reading pauses. A client that
 /// only consumes can thus keep acknowledging, which frees disk space.
 ///
-/// While a large PUBLISH is being sent, all other output is buffered until the packet ends.
+/// While a large PUBLISH is being sent, all other output is buffered until the packet ends. Reading pauses while that
+/// buffer is full.
 ///
 /// *Limits*: one incoming packet is held in memory, up to the announced maximum size; a large payload is streamed to a file.
 /// Pending replies are bounded. Deliveries in flight are bounded by the client's Receive Maximum and each subscription's
@@ -50,7 +50,8 @@ pub struct Connection {
     /// Reading has paused at a PUBLISH until producers are unblocked.
     stalled: bool,
     /// The PUBLISH whose payload comes from a file.
-    pub(crate) outgoing: Option<Box<Outgoing>>,
+    pub(crate) download: Option<Box<Download>>,
+    pub(crate) holdback: Holdback,
     /// Bytes left in the input by the last call. Only more input than that resets the keep-alive timer.
     unread: usize,
 }
@@ -94,7 +95,8 @@ impl Connection {
             topology: None,
             blocked: false,
             stalled: false,
-            outgoing: None,
+            download: None,
+            holdback: Holdback::default(),
             unread: 0,
         }
     }
@@ -240,7 +242,8 @@ impl Connection {
             session.disconnect(disconnect, out)?;
         }
         self.state = State::Closed;
-        self.outgoing = None;
+        self.download = None;
+        self.holdback.clear();
         out.close = Some(Close::Orderly);
         Ok(())
     }
@@ -325,7 +328,7 @@ impl Connection {
     /// because the client would read it as payload.
     pub(crate) fn fail(&mut self, fault: &Fault, out: &mut Outbound) {
         let text = fault.clause.is_none().then_some(&*fault.detail);
-        let is_mid_packet = self.is_mid_packet();
+        let is_mid_packet = self.is_mid_frame();
         let target = self.redirect_target().cloned();
         let server = target
             .as_deref()
@@ -348,7 +351,8 @@ impl Connection {
             _ => {}
         }
         self.stalled = false;
-        self.outgoing = None;
+        self.download = None;
+        self.holdback.clear();
         out.close = Some(fault.close());
     }
 }
@@ -425,7 +429,9 @@ impl protocol::Connection for Connection {
     fn paused(&self) -> bool {
         match &self.state {
             State::AwaitingConnect | State::AwaitingAuth(_) => false,
-            State::Connected(session) => self.stalled || session.is_full(),
+            State::Connected(session) => {
+                self.stalled || session.is_full() || self.holdback.is_full()
+            }
             State::AwaitingLogin(_) | State::AwaitingSession(_) | State::Closed => true,
         }
     }

@@ -1,40 +1,36 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Outgoing large messages: a PUBLISH whose payload is read from a file, or inflated, while it is sent.
 
-use std::collections::VecDeque;
-use std::mem;
-
 use bytes::Bytes;
 use hind_model::event::{Delivery, Event};
 use hind_model::id::DownloadId;
 use hind_model::message::Kind;
-use hind_model::protocol::{CoreText, Download, Outbound, Segments, Transcoder};
+use hind_model::protocol::{CoreText, Download, Holdback, HoldsBack, Outbound, Transcoder};
 use hind_model::time::Now;
 
 use crate::codec::Reason;
 use crate::connection::{Connection, State};
 use crate::fault::Fault;
 
-/// A PUBLISH that is being sent in windows. Its head is written with the first one.
-///
-/// No other bytes may appear inside the packet, so later deliveries are deferred and other output is buffered.
-#[derive(Debug)]
-pub(crate) struct Outgoing {
-    download: Download,
-    /// Deferred events, in order. The subscriptions' windows bound their number.
-    waiting: VecDeque<Event>,
-    /// Output to send when the packet has ended.
-    buffered_output: Segments,
+impl HoldsBack for Connection {
+    fn holdback(&mut self) -> &mut Holdback {
+        &mut self.holdback
+    }
+
+    fn is_downloading(&self) -> bool {
+        self.download.is_some()
+    }
+
+    fn is_mid_frame(&self) -> bool {
+        self.download.as_deref().is_some_and(Download::has_begun)
+    }
+
+    fn handle_deferred(&mut self, now: Now, event: Event, out: &mut Outbound) {
+        self.handle_event(now, event, out);
+    }
 }
 
 impl Connection {
-    /// Whether a large PUBLISH is partly written.
-    pub(crate) fn is_mid_packet(&self) -> bool {
-        self.outgoing
-            .as_ref()
-            .is_some_and(|outgoing| outgoing.download.has_begun())
-    }
-
     pub(crate) fn deliver(&mut self, now: Now, delivery: Delivery, out: &mut Outbound) {
         let State::Connected(session) = &mut self.state else {
             return;
@@ -48,30 +44,21 @@ impl Connection {
         } else {
             return session.deliver(now, &delivery, out);
         };
-        self.outgoing = Some(Box::new(Outgoing {
-            download,
-            waiting: VecDeque::new(),
-            buffered_output: Segments::default(),
-        }));
+        self.download = Some(Box::new(download));
     }
 
     /// Defers deliveries and consumer closures during a download, and returns any other event.
     pub(crate) fn defer_event(&mut self, event: Event) -> Option<Event> {
         let of_messages = matches!(event, Event::Deliver(_) | Event::Detached(..));
-        match &mut self.outgoing {
-            Some(outgoing) if of_messages => {
-                outgoing.waiting.push_back(event);
-                None
-            }
-            _ => Some(event),
+        if self.is_downloading() && of_messages {
+            self.holdback.defer(event);
+            return None;
         }
+        Some(event)
     }
 
     pub(crate) fn window(&mut self, now: Now, id: DownloadId, window: Bytes, out: &mut Outbound) {
-        let download = self
-            .outgoing
-            .as_mut()
-            .map(|outgoing| &mut outgoing.download);
+        let download = self.download.as_mut();
         let Some(download) = download.filter(|download| download.is(id)) else {
             return;
         };
@@ -97,7 +84,7 @@ impl Connection {
     }
 
     pub(crate) fn download_failed(&mut self, now: Now, id: DownloadId, out: &mut Outbound) {
-        let download = self.outgoing.as_ref().map(|outgoing| &outgoing.download);
+        let download = self.download.as_ref();
         let Some(download) = download.filter(|download| download.is(id)) else {
             return;
         };
@@ -115,37 +102,7 @@ impl Connection {
 
     /// Ends the download, sends the buffered output and handles the deferred events.
     fn next_message(&mut self, now: Now, out: &mut Outbound) {
-        let Some(mut before) = self.outgoing.take() else {
-            return;
-        };
-        while let Some(segment) = before.buffered_output.pop() {
-            out.bytes.payload(&segment);
-        }
-        while let Some(event) = before.waiting.pop_front() {
-            self.handle_event(now, event, out);
-            if let Some(outgoing) = &mut self.outgoing {
-                outgoing.waiting = before.waiting;
-                return;
-            }
-        }
-    }
-
-    /// Runs `act`, and buffers its output if a large PUBLISH is partly written.
-    pub(crate) fn buffering_output<R>(
-        &mut self,
-        out: &mut Outbound,
-        act: impl FnOnce(&mut Self, &mut Outbound) -> R,
-    ) -> R {
-        let begun = |outgoing: &&mut Box<Outgoing>| outgoing.download.has_begun();
-        let Some(outgoing) = self.outgoing.as_mut().filter(begun) else {
-            return act(self, out);
-        };
-        let before = mem::replace(&mut out.bytes, mem::take(&mut outgoing.buffered_output));
-        let result = act(self, out);
-        let output = mem::replace(&mut out.bytes, before);
-        if let Some(outgoing) = &mut self.outgoing {
-            outgoing.buffered_output = output;
-        }
-        result
+        self.download = None;
+        self.catch_up(now, out);
     }
 }

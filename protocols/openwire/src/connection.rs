@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::Ticket;
-use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::protocol::{self, Close, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
@@ -60,7 +60,8 @@ pub struct Connection {
     /// Why the broker blocks producers, if it does.
     block: Option<Block>,
     upload: Option<Box<Upload>>,
-    outgoing: Option<Box<downloading::Outgoing>>,
+    download: Option<Box<Download>>,
+    holdback: Holdback,
     /// A command that ends the client and waits for deferred sends. Reading pauses meanwhile.
     stalled: Option<Box<Command>>,
     /// Bytes left in the input by the last call. Only more input than that counts as activity.
@@ -102,7 +103,8 @@ impl Connection {
             failover: Failover::default(),
             block: None,
             upload: None,
-            outgoing: None,
+            download: None,
+            holdback: Holdback::default(),
             stalled: None,
             unread: 0,
         }
@@ -445,7 +447,8 @@ impl Connection {
         self.state = State::Closed;
         self.stalled = None;
         self.upload = None;
-        self.outgoing = None;
+        self.download = None;
+        self.holdback.clear();
         self.inactivity = None;
         out.close = Some(close);
     }
@@ -550,7 +553,7 @@ impl protocol::Connection for Connection {
 
     fn paused(&self) -> bool {
         match &self.state {
-            _ if self.outgoing.as_ref().is_some_and(|it| it.is_full()) => true,
+            _ if self.holdback.is_full() => true,
             State::AwaitingWireFormat | State::AwaitingConnectionInfo | State::Refused(..) => false,
             State::Connected(client) => {
                 self.stalled.is_some()

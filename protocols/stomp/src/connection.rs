@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine of one STOMP connection: dispatches frames and engine events by state.
 
-use std::collections::VecDeque;
 use std::mem;
 use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
-use hind_model::protocol::{self, Close, Download, Outbound, PeerViolation, Segments};
+use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
@@ -32,7 +31,7 @@ use crate::session::{Session, UNREPORTED};
 ///
 /// No other bytes may appear inside a large MESSAGE while it is being sent: later deliveries are deferred, receipts are
 /// buffered, and heart-beats are skipped. A failure at that time closes the connection without an ERROR, which the client
-/// would read as body.
+/// would read as body. Reading pauses while the buffer of receipts is full.
 ///
 /// *Limits*: [`Limits`] for each frame. Subscriptions, transactions and pending receipts are bounded for each connection, and
 /// deliveries in flight by each consumer's window.
@@ -51,10 +50,7 @@ pub struct Connection {
     stalled: bool,
     /// The MESSAGE whose body comes from a file.
     pub(crate) download: Option<Download>,
-    /// Events that are deferred during the download. The consumers' credit bounds their number.
-    pub(crate) waiting: VecDeque<Event>,
-    /// Output to send when the download's frame has ended.
-    pub(crate) buffered_output: Segments,
+    pub(crate) holdback: Holdback,
     /// Bytes left in the input by the last call. Only more input than that resets the TTL.
     unread: usize,
 }
@@ -87,8 +83,7 @@ impl Connection {
             blocked: false,
             stalled: false,
             download: None,
-            waiting: VecDeque::new(),
-            buffered_output: Segments::default(),
+            holdback: Holdback::default(),
             unread: 0,
         }
     }
@@ -258,8 +253,7 @@ impl Connection {
         self.stalled = false;
         self.decoder = Decoder::new();
         self.download = None;
-        self.waiting.clear();
-        self.buffered_output = Segments::default();
+        self.holdback.clear();
         out.close = Some(Close::Refused(fault.reason()));
     }
 
@@ -397,7 +391,7 @@ impl protocol::Connection for Connection {
         }
         let (sent, was_enforced) = (out.bytes.len(), self.enforces_ttl());
         if self.must_defer(&event) {
-            self.waiting.push_back(event);
+            self.holdback.defer(event);
         } else if matches!(event, Event::Window(..) | Event::DownloadFailed(_)) {
             self.handle_event(now, event, out);
         } else {
@@ -445,7 +439,9 @@ impl protocol::Connection for Connection {
     fn paused(&self) -> bool {
         match &self.state {
             State::AwaitingConnect => false,
-            State::Connected(_) => self.stalled || self.paused_by_session(),
+            State::Connected(_) => {
+                self.stalled || self.paused_by_session() || self.holdback.is_full()
+            }
             State::AwaitingLogin(_) | State::AwaitingLastReplies(_) | State::Closed => true,
         }
     }

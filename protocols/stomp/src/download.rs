@@ -1,24 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Outgoing large messages: a MESSAGE whose body is read from a file, or converted, while it is sent.
 
-use std::mem;
-
 use bytes::{BufMut, Bytes};
 use hind_model::event::{Delivery, Event};
 use hind_model::id::DownloadId;
-use hind_model::protocol::{Download, Outbound};
+use hind_model::protocol::{Download, Holdback, HoldsBack, Outbound};
 use hind_model::time::Now;
 
 use crate::codec::FRAME_END;
 use crate::connection::{Connection, State};
 use crate::fault::Fault;
 
-impl Connection {
-    /// Whether a large MESSAGE is partly written.
-    pub(crate) fn is_mid_frame(&self) -> bool {
+impl HoldsBack for Connection {
+    fn holdback(&mut self) -> &mut Holdback {
+        &mut self.holdback
+    }
+
+    fn is_downloading(&self) -> bool {
+        self.download.is_some()
+    }
+
+    fn is_mid_frame(&self) -> bool {
         self.download.as_ref().is_some_and(Download::has_begun)
     }
 
+    fn handle_deferred(&mut self, now: Now, event: Event, out: &mut Outbound) {
+        match (event, &mut self.state) {
+            // The message expired while it was deferred.
+            (Event::Deliver(delivery), State::Connected(session))
+                if delivery.message.is_expired(now.wall) =>
+            {
+                session.release_delivery(&delivery, out);
+            }
+            (event, _) => self.handle_event(now, event, out),
+        }
+    }
+}
+
+impl Connection {
     pub(crate) fn deliver(&mut self, delivery: Delivery, out: &mut Outbound) {
         let State::Connected(session) = &mut self.state else {
             return;
@@ -34,7 +53,7 @@ impl Connection {
     /// would take its receipt as covering the refused frame.
     pub(crate) fn must_defer(&self, event: &Event) -> bool {
         let refused = |event: &Event| matches!(event, Event::Refused(..));
-        if matches!(event, Event::Done(_)) && self.waiting.iter().any(refused) {
+        if matches!(event, Event::Done(_)) && self.holdback.deferred().any(refused) {
             return true;
         }
         self.download.is_some()
@@ -105,41 +124,7 @@ impl Connection {
     /// Ends the download, sends the buffered output and handles the deferred events.
     fn next_message(&mut self, now: Now, out: &mut Outbound) {
         self.download = None;
-        while let Some(segment) = self.buffered_output.pop() {
-            out.bytes.payload(&segment);
-        }
-        while self.download.is_none()
-            && let Some(event) = self.waiting.pop_front()
-        {
-            match (event, &mut self.state) {
-                // The message expired while it was deferred.
-                (Event::Deliver(delivery), State::Connected(session))
-                    if delivery.message.is_expired(now.wall) =>
-                {
-                    session.release_delivery(&delivery, out);
-                }
-                (event, _) => self.handle_event(now, event, out),
-            }
-        }
+        self.catch_up(now, out);
         self.close_if_drained(out);
-    }
-
-    /// Runs `act`, and buffers its output if a large MESSAGE is partly written.
-    pub(crate) fn buffering_output<R>(
-        &mut self,
-        out: &mut Outbound,
-        act: impl FnOnce(&mut Self, &mut Outbound) -> R,
-    ) -> R {
-        if !self.is_mid_frame() {
-            return act(self, out);
-        }
-        let before = mem::replace(&mut out.bytes, mem::take(&mut self.buffered_output));
-        let result = act(self, out);
-        let output = mem::replace(&mut out.bytes, before);
-        if matches!(self.state, State::Closed) {
-            return result;
-        }
-        self.buffered_output = output;
-        result
     }
 }

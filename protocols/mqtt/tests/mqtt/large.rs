@@ -10,6 +10,7 @@ use hind_model::command::{
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConsumerId, DownloadId, LargeId, PacketId, Ticket, UploadId};
 use hind_model::message::{Kind, LargeBody, Message, Qos};
+use hind_model::protocol::{Connection as _, Holdback};
 
 use crate::driver::{Driver, octets, packet, published};
 
@@ -59,6 +60,21 @@ fn a_large_message_goes_out_window_by_window_and_in_one_packet() {
         matches!(command, Command::ClientSession(_, command) if command == end)
     });
     assert!(acknowledged && driver.is_open());
+}
+
+#[test]
+fn reading_pauses_while_too_many_replies_wait_behind_a_large_publish() {
+    let (mut driver, _) = downloading();
+    window(&mut driver, "abc");
+    driver.output();
+    let pings = Holdback::OUTPUT_MAX / 2;
+    driver.writes(&[0xc0, 0].repeat(pings - 1));
+    assert!(!driver.machine.paused());
+    driver.sends(0xc0, "");
+    assert!(driver.machine.paused());
+    window(&mut driver, "def");
+    assert!(driver.output() == [b"def", &[0xd0, 0].repeat(pings)[..]].concat());
+    assert!(!driver.machine.paused());
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use hind_model::event::{Block, Event};
 use hind_model::id::{Ticket, UploadId};
-use hind_model::protocol::Outbound;
+use hind_model::protocol::{HoldsBack, Outbound};
 use hind_model::time::Now;
 
 use super::{Connection, State};

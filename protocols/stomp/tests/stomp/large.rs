@@ -10,7 +10,7 @@ use hind_model::command::{
 use hind_model::event::{Block, Event, Refusal};
 use hind_model::id::{DeliveryId, DownloadId, LargeId, Ticket, UploadId};
 use hind_model::message::{Body, Kind, LargeBody, Message};
-use hind_model::protocol::Connection as _;
+use hind_model::protocol::{Connection as _, Holdback};
 use hind_stomp::Options;
 
 use crate::driver::{Driver, header, summary, text};
@@ -374,6 +374,27 @@ fn output_during_a_large_message_follows_it_in_order() {
     );
     driver.passes(Duration::from_secs(2));
     assert_eq!(driver.output(), "\n", "and heart-beats go on");
+}
+
+#[test]
+fn reading_pauses_while_too_many_receipts_wait_behind_a_large_message() {
+    let mut driver = connected();
+    let consumer = driver.subscribed("destination:q\nid:s\n");
+    driver.deliver(consumer, large(7, 2000));
+    window(&mut driver, 1, b"x".repeat(1000).as_slice());
+    driver.output();
+    let receipt = "r".repeat(1024);
+    let mut frames = 0;
+    while !driver.machine.paused() {
+        assert!(frames * receipt.len() < Holdback::OUTPUT_MAX, "no limit");
+        driver.types(&format!("BEGIN\ntransaction:t\nreceipt:{receipt}\n\n^@"));
+        driver.types("ABORT\ntransaction:t\n\n^@");
+        frames += 1;
+    }
+    assert_eq!(driver.output(), "");
+    window(&mut driver, 1, b"y".repeat(1000).as_slice());
+    assert_eq!(driver.output().matches("RECEIPT").count(), frames);
+    assert!(!driver.machine.paused());
 }
 
 #[test]
