@@ -4,7 +4,7 @@
 #
 #   ARTEMIS_HOME=FOLDER bash conformance/scripts/bench-amqp.sh [BENCH_FOLDER]
 #
-# BENCH_FOLDER holds the load generator `mqload` (Go) with its suite.sh and table.py; the default is ../shared/bench.
+# BENCH_FOLDER holds the load generator `mqload` (Go) with its suite.sh and table.py; the default is conformance/mqload.
 #
 #   ARTEMIS_HOME   an unpacked Apache Artemis
 #   ROUNDS         how often each broker is measured (3); the first time warms the JVM
@@ -15,7 +15,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
+bench="$(realpath -e "${1:-conformance/mqload}")"
 : "${ROUNDS:=3}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh

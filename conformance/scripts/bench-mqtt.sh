@@ -4,7 +4,7 @@
 #
 #   bash conformance/scripts/bench-mqtt.sh [BENCH_FOLDER]
 #
-# BENCH_FOLDER holds the load generator `mqload` (Go) with its suite.sh and table.py; the default is ../shared/bench.
+# BENCH_FOLDER holds the load generator `mqload` (Go) with its suite.sh and table.py; the default is conformance/mqload.
 #
 #   MOSQUITTO      the program of Eclipse Mosquitto (mosquitto, where it is on the path)
 #   ARTEMIS_HOME   an unpacked Apache Artemis
@@ -18,7 +18,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
+bench="$(realpath -e "${1:-conformance/mqload}")"
 : "${ROUNDS:=2}" "${CONNECTIONS:=10000}" "${ONLY:=.}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 mosquitto="${MOSQUITTO:-$(command -v mosquitto || true)}"
 hind="$(realpath "$HIND")"

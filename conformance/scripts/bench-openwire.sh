@@ -4,7 +4,7 @@
 #
 #   ARTEMIS_HOME=FOLDER bash conformance/scripts/bench-openwire.sh [BENCH_FOLDER]
 #
-# BENCH_FOLDER holds the load generator `mqload` with its suite.sh and its Java client; the default is ../shared/bench.
+# BENCH_FOLDER holds the load generator `mqload` with its suite.sh and its Java client; the default is conformance/mqload.
 #
 #   ARTEMIS_HOME   an unpacked Apache Artemis; its lib folder also supplies ActiveMQ Classic's client
 #   ROUNDS         how often each broker is measured (4); the first rounds warm the JVM
@@ -13,7 +13,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
+bench="$(realpath -e "${1:-conformance/mqload}")"
 : "${ROUNDS:=4}" "${ARTEMIS_HOME:?must name an unpacked Artemis distribution}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"
 # shellcheck source=conformance/scripts/brokers.sh

@@ -4,7 +4,7 @@
 #
 #   bash conformance/scripts/bench-tls.sh [BENCH_FOLDER]
 #
-# BENCH_FOLDER holds the load generator `mqload` (Go); the default is ../shared/bench. It speaks no TLS: `stunnel` does that for
+# BENCH_FOLDER holds the load generator `mqload` (Go); the default is conformance/mqload. It speaks no TLS: `stunnel` does that for
 # it, in a process of its own that passes on what it is given.
 #
 #   ROUNDS      how often each is measured (3)
@@ -14,7 +14,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
+bench="$(realpath -e "${1:-conformance/mqload}")"
 command -v stunnel >/dev/null || { echo "skipped: no stunnel"; exit 0; }
 : "${ROUNDS:=3}" "${PROTOCOLS:=stomp amqp}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"

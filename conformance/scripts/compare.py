@@ -15,11 +15,12 @@ import shutil
 import signal
 import statistics
 import sys
+import tempfile
 from collections import defaultdict
 from pathlib import Path
 
 from measure import chart
-from measure.load import SCENARIOS, Load, Result, Scenario
+from measure.load import SCENARIOS, Load, Result, Scenario, build_mqload
 from measure.peers import Contender, started
 from measure.report import header, row
 
@@ -35,7 +36,7 @@ Results = dict[str, dict[str, list[Result]]]
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--hind", action="append", required=True, metavar="[LABEL=]PATH", help="repeat it to compare builds")
-    parser.add_argument("--mqload", default="mqload", metavar="PATH", help="the load generator")
+    parser.add_argument("--mqload", metavar="PATH", help="the load generator; default: built from conformance/mqload")
     for _, kind, program in PEERS:
         parser.add_argument(f"--{kind}", default=program, metavar="PATH", help="default: %(default)s; skipped if absent")
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
@@ -134,16 +135,18 @@ def main() -> None:
     # Ended from outside, the program still stops its brokers and removes their folders.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     options = arguments()
-    load = Load(find(options.mqload) or sys.exit(f"no load generator at {options.mqload} (--mqload)"), options.scale)
     scenarios = [each for each in SCENARIOS if re.search(options.only, each.name)]
     idle = re.search(options.only, IDLE)
     if not scenarios and not idle:
         sys.exit(f"no scenario matches {options.only}")
     brokers = contenders(options)
     results: Results = defaultdict(dict)
-    run_rounds(load, brokers, scenarios, options.rounds, results)
-    if idle:
-        run_idle(load, brokers, results)
+    with tempfile.TemporaryDirectory(prefix="hind-mqload.") as folder:
+        program = find(options.mqload) if options.mqload else build_mqload(Path(folder))
+        load = Load(program or sys.exit(f"no load generator at {options.mqload} (--mqload)"), options.scale)
+        run_rounds(load, brokers, scenarios, options.rounds, results)
+        if idle:
+            run_idle(load, brokers, results)
     if options.json:
         options.json.write_text(json.dumps(results, indent=1) + "\n")
 

@@ -2,9 +2,12 @@
 """The scenarios of the comparison, and one run of the load generator `mqload`."""
 
 import json
+import shutil
 import subprocess
+import sys
 import uuid
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from measure.peers import Running
@@ -42,6 +45,14 @@ SCENARIOS = [
     Scenario("amqp-sync", "AMQP, persistent, one at a time", "amqp", 1500, 0, "--window 1"),
     Scenario("amqp-rate", "AMQP, persistent, 2,000 a second", "amqp", 4000, 500, RATE),
 ]
+
+
+def build_mqload(folder: Path) -> str:
+    """Builds the load generator into the folder, and returns its path."""
+    go = shutil.which("go") or sys.exit("Go is not installed; install it, or name a built load generator with --mqload")
+    program = str(folder / "mqload")
+    subprocess.run([go, "build", "-buildvcs=false", "-o", program], cwd=Path(__file__).resolve().parents[2] / "mqload", check=True)
+    return program
 
 
 @dataclass(frozen=True)

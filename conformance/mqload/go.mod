@@ -1,0 +1,3 @@
+module mqload
+
+go 1.22

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// mqload drives a message broker over loopback and prints one JSON line per scenario.
+package main
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+var drivers = map[string]driver{"stomp": stompDriver{}, "mqtt": mqttDriver{}, "amqp": amqpDriver{}}
+
+func main() {
+	var o opts
+	mode := "pc"
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
+		mode = os.Args[1]
+		os.Args = append(os.Args[:1], os.Args[2:]...)
+	}
+	var ports, cmd, file string
+	flag.StringVar(&o.proto, "proto", "stomp", "stomp, mqtt or amqp")
+	flag.StringVar(&o.scenario, "scenario", mode, "name put in the output")
+	flag.StringVar(&o.label, "label", "", "broker name put in the output")
+	flag.StringVar(&o.durability, "durability", "", "what an acknowledgement stands for, in words")
+	flag.StringVar(&o.addr, "addr", "127.0.0.1:61616", "host:port")
+	flag.StringVar(&o.user, "user", "", "user")
+	flag.StringVar(&o.pass, "pass", "", "password")
+	flag.StringVar(&o.dest, "dest", "perfq", "destination prefix")
+	flag.StringVar(&o.version, "version", "", "mqtt: 5 for MQTT 5; stomp and amqp: slash for /queue/NAME addresses")
+	flag.IntVar(&o.pid, "broker-pid", 0, "pid of the broker (children included)")
+	flag.IntVar(&o.n, "n", 20000, "messages in all")
+	flag.IntVar(&o.warm, "warm", 0, "warm-up messages before the measured part")
+	flag.IntVar(&o.size, "size", 1024, "payload bytes (16 or more)")
+	flag.IntVar(&o.prod, "producers", 1, "producers")
+	flag.IntVar(&o.cons, "consumers", 1, "consumers")
+	flag.IntVar(&o.queues, "queues", 1, "destinations")
+	flag.IntVar(&o.window, "window", 1, "unacknowledged sends per producer; 1 waits for each; 0 asks for no acknowledgement")
+	flag.IntVar(&o.e2e, "e2e", 0, "bound on messages sent and not yet consumed, over all producers (0: none)")
+	flag.IntVar(&o.qos, "qos", 1, "mqtt QoS")
+	flag.IntVar(&o.rate, "rate", 0, "messages per second over all producers (0: as fast as it goes)")
+	flag.IntVar(&o.conns, "conns", 2000, "idle connections")
+	flag.BoolVar(&o.persistent, "persistent", true, "persistent messages")
+	flag.BoolVar(&o.topic, "topic", false, "publish/subscribe destination (mqtt: implied)")
+	flag.BoolVar(&o.durSub, "durable-sub", false, "mqtt: subscriber keeps its session (clean session off)")
+	flag.BoolVar(&o.shared, "shared", false, "mqtt: shared subscriptions")
+	flag.Float64Var(&o.maxSec, "max-sec", 60, "cap on the measured part")
+	flag.StringVar(&ports, "ports", "", "startup: ports to wait for, comma separated")
+	flag.StringVar(&cmd, "cmd", "", "startup, jms: shell command; core: the artemis script")
+	flag.StringVar(&file, "append", "", "append the JSON line to this file, print a summary, and fail if the run is incomplete")
+	flag.Parse()
+	if o.size < 16 {
+		o.size = 16
+	}
+	d := drivers[o.proto]
+	if d == nil && (mode == "pc" || mode == "startup") {
+		die("mode %s speaks stomp, mqtt or amqp, not %q", mode, o.proto)
+	}
+	if o.prod < 1 || o.cons < 1 || o.queues < 1 {
+		die("--producers, --consumers and --queues must be at least 1")
+	}
+	if o.proto == "mqtt" {
+		o.topic = true
+	}
+	switch mode {
+	case "pc":
+		emit(runPC(d, &o), file)
+	case "idle":
+		emit(runIdle(&o), file)
+	case "startup":
+		emit(runStartup(d, &o, cmd, ports), file)
+	case "core":
+		emit(runArtemisPerf(&o, cmd), file)
+	case "jms":
+		emit(runJms(&o, cmd), file)
+	case "use":
+		b, _ := json.Marshal(map[string]any{"cpu_s": use(o.pid).cpu, "rss_kb": use(o.pid).rssKB, "hwm_kb": use(o.pid).hwmKB})
+		fmt.Println(string(b))
+	default:
+		die("unknown mode %q", mode)
+	}
+}
+
+// runIdle opens MQTT connections and leaves them idle.
+func runIdle(o *opts) *result {
+	r := &result{Label: o.label, Protocol: o.proto, Scenario: o.scenario, Conns: o.conns}
+	u0 := use(o.pid)
+	t0 := time.Now()
+	var next, okc atomic.Int64
+	var wg sync.WaitGroup
+	cs := make([]*mqttConn, o.conns)
+	h := make([]*hist, 8)
+	for w := 0; w < 8; w++ {
+		wg.Add(1)
+		h[w] = &hist{}
+		go func(w int) {
+			defer wg.Done()
+			for {
+				i := int(next.Add(1)) - 1
+				if i >= o.conns || time.Since(t0) > 60*time.Second {
+					return
+				}
+				a := nowNs()
+				c, err := mqttDial(o, fmt.Sprintf("idle%d-%d", os.Getpid(), i))
+				if err != nil {
+					continue
+				}
+				h[w].add(nowNs() - a)
+				c.w, c.r = nil, nil
+				cs[i] = c
+				okc.Add(1)
+			}
+		}(w)
+	}
+	wg.Wait()
+	r.Wall = time.Since(t0).Seconds()
+	all := &hist{}
+	for _, x := range h {
+		all.merge(x)
+	}
+	u1 := use(o.pid)
+	time.Sleep(2 * time.Second)
+	u2 := use(o.pid)
+	n := float64(okc.Load())
+	r.Delivered, r.Expected = okc.Load(), int64(o.conns)
+	if n == 0 {
+		r.Error = "no connection succeeded"
+		return r
+	}
+	r.ConnPerSec = n / r.Wall
+	r.P50, r.P99, r.P999, r.Max = all.q(.5), all.q(.99), all.q(.999), float64(all.max)/1e6
+	r.RSSPerConnKB = float64(u2.rssKB-u0.rssKB) / n
+	r.CPU = u1.cpu - u0.cpu
+	r.CPUPerConn = r.CPU / n * 1e6
+	r.PeakRSS, r.RSS, r.Threads = float64(u2.hwmKB)/1024, float64(u2.rssKB)/1024, u2.threads
+	r.Load1 = load1()
+	for _, c := range cs {
+		if c != nil {
+			c.c.Close()
+		}
+	}
+	return r
+}
+
+// runStartup starts a broker, waits for its ports and for the first message to come back, then reads idle RSS.
+// The broker is then ended by its process group, which this program made.
+func runStartup(d driver, o *opts, cmd, ports string) *result {
+	r := &result{Label: o.label, Protocol: o.proto, Scenario: o.scenario}
+	c := exec.Command("/bin/bash", "-c", "exec "+cmd)
+	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	t0 := time.Now()
+	if err := c.Start(); err != nil {
+		r.Error = err.Error()
+		return r
+	}
+	pid := c.Process.Pid
+	exited := make(chan struct{})
+	go func() { c.Wait(); close(exited) }()
+	end := t0.Add(90 * time.Second)
+	for _, p := range strings.Split(ports, ",") {
+		for time.Now().Before(end) {
+			x, err := net.DialTimeout("tcp", "127.0.0.1:"+p, time.Second)
+			if err == nil {
+				x.Close()
+				break
+			}
+			sleepNs(1e6)
+		}
+	}
+	r.AcceptMs = time.Since(t0).Seconds() * 1e3
+	for time.Now().Before(end) {
+		o2 := *o
+		o2.n, o2.prod, o2.cons, o2.queues, o2.window, o2.maxSec, o2.pid = 1, 1, 1, 1, 1, 5, 0
+		if x := runPC(d, &o2); x.Delivered == 1 {
+			r.FirstMsgMs = time.Since(t0).Seconds() * 1e3
+			r.Delivered = 1
+			break
+		} else {
+			r.Error = x.Error
+		}
+		sleepNs(5e6)
+	}
+	if r.Delivered == 1 {
+		r.Error = ""
+	}
+	u := use(pid)
+	r.CPU = u.cpu
+	time.Sleep(5 * time.Second)
+	u = use(pid)
+	r.RSS, r.PeakRSS, r.Threads = float64(u.rssKB)/1024, float64(u.hwmKB)/1024, u.threads
+	r.Load1 = load1()
+	syscall.Kill(-pid, syscall.SIGTERM)
+	select {
+	case <-exited:
+	case <-time.After(20 * time.Second):
+		syscall.Kill(-pid, syscall.SIGKILL)
+	}
+	return r
+}
