@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The examples of the README and of docs/getting-started/clients.md work as typed, against the instance that `hind` makes without arguments."""
+"""The examples of the README and of docs/getting-started work as typed, against the instance that `hind` makes without arguments."""
 
 import json
 import os
@@ -97,15 +97,37 @@ def test_the_first_message_arrives(typed):
     assert "Hello" in output and "Consumed: 1 messages" in output, output
 
 
-def test_the_backup_of_the_pair_delivers_what_the_primary_took(typed, tmp_path):
+@pytest.fixture
+def kill_services(tmp_path):
+    """Ends the background brokers that a failed example leaves."""
+    yield
+    for file in tmp_path.glob("*/data/artemis.pid"):
+        with suppress(ProcessLookupError):
+            os.kill(int(file.read_text(encoding="ascii")), signal.SIGKILL)
+
+
+@pytest.mark.usefixtures("kill_services")
+def test_the_backup_of_the_pair_delivers_what_the_primary_took(typed):
     require_free([*ports_at(100), *ports_at(200)])
-    try:
-        output = typed(examples("README.md", "## A replicated pair", "sh"))
-    finally:
-        for file in tmp_path.glob("*/data/artemis.pid"):
-            with suppress(ProcessLookupError):
-                os.kill(int(file.read_text(encoding="ascii")), signal.SIGKILL)
+    output = typed(examples("README.md", "## A replicated pair", "sh"))
     assert "Consumed: 10 messages" in output, output
+
+
+@pytest.mark.usefixtures("kill_services")
+def test_the_first_cluster_forwards_messages_except_those_of_a_stopped_node(typed):
+    require_free([*ports_at(100), *ports_at(200), *ports_at(300)])
+    headings = ["## Start three nodes", "## Send here, receive there", "## Stop a node"]
+    output = typed("".join(examples("docs/getting-started/first-cluster.md", heading, "sh") for heading in headings))
+    assert re.findall(r"Consumed: (\d+) messages\n.*finished", output) == ["10", "0", "5"], output
+
+
+@pytest.mark.usefixtures("default_instance")
+def test_the_concepts_page_routes_and_retries_its_messages(typed):
+    page = "docs/getting-started/concepts.md"
+    output = typed(examples(page, "## Anycast and multicast", "sh") + examples(page, "## Dead letters", "sh"))
+    assert "Consumed: 2 messages" in output and "browsed: 3 messages" in output, output
+    counts = dict(re.findall(r"^\|(\w+) *\|\w+ *\| *0 *\| *(\d+) *\|", typed("hind queue stat"), re.MULTILINE))
+    assert counts == {"DLQ": "0", "ExpiryQueue": "0", "audit": "2", "billing": "0", "orders": "3"}
 
 
 @pytest.mark.usefixtures("default_instance")
