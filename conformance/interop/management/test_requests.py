@@ -8,6 +8,8 @@ import pytest
 from support.paho import Mqtt, user_properties
 from support.stomp_py import Client, over_stomp
 
+pytestmark = pytest.mark.hind_only
+
 
 @pytest.fixture(scope="module")
 def broker(share_broker):

@@ -23,6 +23,7 @@ def broker(share_broker):
     return share_broker()
 
 
+@pytest.mark.hind_only
 def test_to_stomp(broker):
     """A message from MQTT reaches STOMP with its body, its durability by QoS, and its properties as headers."""
     with Client(broker.port("stomp")) as stomp, Mqtt(broker.port("mqtt"), "cross-w") as mqtt:
@@ -44,6 +45,7 @@ def test_to_stomp(broker):
             assert not any("[B@" in value for value in headers.values()), headers
 
 
+@pytest.mark.hind_only
 def test_to_mqtt(broker):
     """A message from STOMP reaches MQTT with its body; its headers are user properties, its correlation id is kept."""
     with Client(broker.port("stomp")) as stomp, Mqtt(broker.port("mqtt"), "cross-r") as mqtt, Mqtt(broker.port("mqtt"), "cross-r3", "3.1.1") as old:

@@ -25,7 +25,7 @@ import pytest
 import stomp
 
 from support.kill9 import body_of, repeated
-from support.stomp_py import Broken, Client
+from support.stomp_py import Broken, Client, text
 
 STALL_SECONDS = 30
 WINDOW_BYTES = 1 << 20  # what a consumer may have unacknowledged: enough that a round takes seconds
@@ -148,8 +148,8 @@ class Round:
             while not numbers or numbers[-1] != self.sent - 1:
                 link.wait(lambda: len(link.frames) > len(numbers), "messages")
                 for frame in link.frames[len(numbers):]:
-                    number = int(frame.body.split(" ", 1)[0])
-                    assert frame.body == body_of(number, self.options.size), f"message {number} was changed"
+                    number = int(text(frame).split(" ", 1)[0])
+                    assert text(frame) == body_of(number, self.options.size), f"message {number} was changed"
                     numbers.append(number)
                     link.client.post("ACK", {"id": frame.headers["ack"], "receipt": str(number)})
                     if killer:

@@ -101,6 +101,7 @@ def test_acknowledging(broker):
         assert drained(broker, where) == left, mode
 
 
+@pytest.mark.hind_only
 def test_redelivery(broker):
     """What is not acknowledged comes back in its order, marked as redelivered: the first after DISCONNECT, all after a break."""
     for where, broken in (("basic.closed", False), ("basic.broken", True)):
@@ -123,6 +124,7 @@ def test_redelivery(broker):
                 client.settle(frame)
 
 
+@pytest.mark.hind_only
 def test_dead_letters(broker):
     """A message refused ten times goes to the dead letter queue, saying where it came from."""
     with Client(broker.port("stomp")) as client:
@@ -145,6 +147,7 @@ def test_dead_letters(broker):
         client.settle(frame)
 
 
+@pytest.mark.hind_only
 def test_transactions(broker):
     """A transaction's sends and acks count at COMMIT, and not after ABORT."""
     with Client(broker.port("stomp")) as client, Client(broker.port("stomp")) as other:

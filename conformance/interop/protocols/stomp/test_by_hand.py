@@ -70,8 +70,12 @@ def nothing_left(port, queue):
         assert client.expect("MESSAGE")[2] == b"sentinel"
 
 
-@pytest.mark.parametrize(("name", "end_of_line", "blank_lines"),
-                         [("nc", "\n", 0), ("telnet", "\r\n", 0), ("blank-lines", "\n", 3), ("telnet-blank-lines", "\r\n", 2)])
+@pytest.mark.parametrize(("name", "end_of_line", "blank_lines"), [
+    ("nc", "\n", 0),
+    ("telnet", "\r\n", 0),
+    pytest.param("blank-lines", "\n", 3, marks=pytest.mark.hind_only),
+    pytest.param("telnet-blank-lines", "\r\n", 2, marks=pytest.mark.hind_only),
+])
 def test_a_conversation_typed_line_by_line(broker, name, end_of_line, blank_lines):
     conversation(broker.port("stomp"), f"hand.{name}", end_of_line, blank_lines)
     nothing_left(broker.port("stomp"), f"hand.{name}")
