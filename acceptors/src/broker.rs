@@ -6,41 +6,41 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use hind_connections::acceptor::tls;
+use hind_connections::connection::SharedContext;
+use hind_connections::connection::reattach::Names;
+use hind_connections::deferred::DeferredEffects;
+use hind_connections::login::LoginChecker;
+use hind_connections::peer::Peers;
+use hind_connections::peer::cluster;
+use hind_connections::runtime::backlog::Backlog;
+use hind_connections::runtime::turn::{DiskPort, NodeInterface, Turn};
+use hind_connections::vote_server::{VoteServer, VoteServerOptions};
+use hind_disk::parking::Parking;
+use hind_disk::store_lock::StoreLock;
 use hind_ha::input::Input;
+use hind_logging::catalogue::server;
+use hind_logging::line::Line;
+use hind_logging::lines;
+use hind_logging::quota::Quota;
+use hind_startup::disks::{Disks, failing, prepare};
+use hind_startup::options::BrokerOptions;
+use hind_system::allocator;
+use hind_system::clock::Clock;
+use hind_system::signals::Signals;
 use hind_web::status::Monitor;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
 
-use crate::acceptor::tls;
-use crate::arbiter::vote_server::{VoteServer, VoteServerOptions};
-use crate::auth::login::LoginChecker;
-use crate::connection::SharedContext;
-use crate::connection::reattach::Names;
-use crate::disk::parking::Parking;
-use crate::disk::store_lock::StoreLock;
-use crate::logging::catalogue::server;
-use crate::logging::line::Line;
-use crate::logging::lines;
-use crate::logging::quota::Quota;
-use crate::options::BrokerOptions;
-use crate::peer::Peers;
-use crate::peer::cluster;
-use crate::runtime::backlog::Backlog;
-use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
-use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Monitored};
-use crate::supervisor::deferred::DeferredEffects;
 use crate::supervisor::management::poll_for_changes;
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::trim::trim_when_worthwhile;
-use crate::system::allocator;
-use crate::system::clock::Clock;
-use crate::system::signals::Signals;
 
-pub use crate::startup::disks::StartError;
 pub use crate::supervisor::Ending;
+pub use hind_startup::disks::StartError;
 
 /// Starts brokers.
 #[derive(Debug)]
@@ -51,7 +51,7 @@ pub struct Broker;
 pub struct BrokerHandle {
     runtime: Option<Runtime>,
     turn: Arc<Turn>,
-    pub(crate) monitor: Arc<BrokerMonitor>,
+    monitor: Arc<BrokerMonitor>,
     addresses: watch::Receiver<Vec<(String, SocketAddr)>>,
     ended: watch::Receiver<Option<Ending>>,
     disks: Arc<Disks>,

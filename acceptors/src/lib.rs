@@ -1,43 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The real host: the only crate of the broker that has sockets, files, threads and a clock.
+//! The real host: a whole broker with sockets, files, threads and a clock.
 //!
-//! ```text
-//!   acceptor ──▶ connection ──▶ runtime::turn ──▶ disk
-//!   (listens)    (socket ↔      (runs the         (one thread,
-//!                 machine)       node)             group commit)
-//! ```
+//! This crate starts and supervises a broker ([`broker::Broker`]). The parts of that broker are the crates in the folders
+//! beside `src`, which docs/internals/architecture.md lists. Programs name them through the re-exports here.
 //!
-//! [`broker::Broker`] puts them together and may be embedded. The top-level modules form a strict order, which
-//! docs/internals/architecture.md lists: each imports only from those below it.
-#![deny(unsafe_code)]
+//! To embed a broker, use the crate `hind`.
+#![forbid(unsafe_code)]
 
-pub mod acceptor;
-pub mod arbiter;
-pub mod auth;
 pub mod broker;
 mod compat;
-pub mod connection;
-pub mod connector;
-pub mod disk;
 pub mod http;
-pub mod import;
-mod kubernetes;
-pub mod logging;
-pub mod network_check;
-pub mod options;
-mod outgoing;
-pub mod peer;
-pub mod recovery;
 pub mod reporter;
-pub mod runtime;
-pub mod socket;
-pub mod startup;
-pub mod stored;
 pub mod supervisor;
-pub mod system;
+
+pub use hind_arbiters as arbiter;
+pub use hind_connections::{acceptor, connection, connector, peer, runtime, socket};
+pub use hind_data::{import, recovery, stored};
+pub use hind_disk as disk;
+pub use hind_startup::options;
+pub use hind_system as system;
 
 /// The durable identity of a broker: the content of `node.state`.
 pub use hind_ha::identity;
 
 #[doc(hidden)]
 pub use crate::compat::root::*;
+
+/// Logins: the login modules, their cache, and the limits on a user's sessions.
+pub mod auth {
+    pub use hind_connections::{login, session_permits};
+    pub use hind_logins::login_modules;
+}
+
+/// The appenders of the log, the catalogue of messages, and the lines for the node's events.
+pub mod logging {
+    pub use hind_logging::*;
+
+    /// The log lines of a broker's start and stop, and of the engine's notices.
+    pub mod lines {
+        #[doc(hidden)]
+        pub use crate::compat::lines::*;
+        pub use hind_logging::lines::*;
+    }
+}
+
+/// The network pinger.
+pub mod network_check {
+    #[doc(hidden)]
+    pub use crate::compat::network_check::*;
+    pub use hind_network_check::*;
+}
+
+/// From the typed configuration to the options with which a broker starts.
+pub mod startup {
+    pub use hind_startup::{assembly, global_max_size, pairing};
+}

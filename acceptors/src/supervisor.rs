@@ -2,12 +2,8 @@
 //! The supervisor of a running broker: acceptors, log lines, signals, marker files, disk usage and slow turns.
 
 pub mod analyzer;
-pub mod deferred;
 pub(crate) mod management;
-pub mod markers;
 pub(crate) mod monitor;
-pub mod network;
-pub mod restarts;
 pub(crate) mod state_report;
 pub(crate) mod trim;
 pub mod watchdog;
@@ -16,6 +12,14 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use hind_arbiters::{ArbiterClient, Coordinators};
+use hind_connections::acceptor::registry::Acceptors;
+use hind_connections::acceptor::tls;
+use hind_connections::connection::SharedContext;
+use hind_connections::deferred::{DeferredEffect, DeferredEffects};
+use hind_connections::outgoing::Outgoing;
+use hind_connections::outgoing::searches::Searches;
+use hind_disk::store_lock::StoreLock;
 use hind_engine::management::facts::LockState;
 use hind_engine::management::host::HostState;
 use hind_engine::notice::Notice;
@@ -24,31 +28,26 @@ use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
 use hind_ha::shared_store::{StoreEvent, StoreRequest};
+use hind_logging::catalogue::{journal, limits, log_files, server};
+use hind_logging::line::Line;
+use hind_logging::lines::{self, Announcer};
+use hind_logging::pair_lines;
+use hind_startup::assembly;
+use hind_startup::disks::Disks;
+use hind_startup::options::{AcceptorOptions, BrokerOptions};
+use hind_system::allocator;
+use hind_system::markers::Marker;
+use hind_system::signals::Signals;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::TaskTracker;
 
-use crate::acceptor::registry::Acceptors;
-use crate::acceptor::tls;
-use crate::arbiter::{ArbiterClient, Coordinators};
-use crate::connection::SharedContext;
-use crate::disk::store_lock::StoreLock;
-use crate::logging::catalogue::{journal, limits, log_files, server};
-use crate::logging::line::Line;
-use crate::logging::lines::{self, Announcer};
-use crate::logging::pair_lines;
-use crate::network_check;
-use crate::options::{AcceptorOptions, BrokerOptions};
-use crate::outgoing::Outgoing;
-use crate::outgoing::searches::Searches;
-use crate::startup::assembly;
-use crate::startup::disks::Disks;
-use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
-use crate::supervisor::markers::Marker;
 use crate::supervisor::monitor::BrokerMonitor;
 use crate::supervisor::watchdog::Watchdog;
-use crate::system::allocator;
-use crate::system::signals::Signals;
+
+pub use hind_connections::deferred;
+pub use hind_startup::network;
+pub use hind_system::{markers, restarts};
 
 /// How a broker ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -171,7 +170,7 @@ impl Supervisor {
         let mut watch = every(Some(watchdog::PERIOD));
         let mut stop_deadline = None;
         let check = self.options.network_check.clone();
-        let mut unhealthy = std::pin::pin!(network_check::until_unhealthy(check));
+        let mut unhealthy = std::pin::pin!(hind_network_check::until_unhealthy(check));
         let drained = Arc::clone(&self.drained);
         let disks = Arc::clone(&self.disks);
         let ending = loop {
@@ -200,7 +199,7 @@ impl Supervisor {
                 Some(()) = stopping.recv() => self.request_stop(&mut stop_deadline).await,
                 () = drained.notified() => self.request_stop(&mut stop_deadline).await,
                 () = &mut unhealthy, if stop_deadline.is_none() => {
-                    network_check::log_unhealthy(&self.options.name);
+                    hind_network_check::log_unhealthy(&self.options.name);
                     self.options.patience = None;
                     self.request_stop(&mut stop_deadline).await;
                     self.is_network_unhealthy = true;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What port 8161 serves: Jolokia, metrics, health and the console. It turns a complete HTTP request into a response; the
-//! sockets are in `hind-acceptors`.
+//! sockets are in `hind-web-server`.
 #![forbid(unsafe_code)]
 
 pub mod access;

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use hind_system::systemd;
 use hind_web::status::{Monitor, Status};
 use parking_lot::{Condvar, Mutex};
 
-use crate::system::systemd;
 use pod_label::PodLabel;
 
 /// What the process does.

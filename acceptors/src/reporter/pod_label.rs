@@ -6,6 +6,9 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use hind_arbiters::kubernetes::{Client, Object, Reply};
+use hind_logging::catalogue::arbiters;
+use hind_logging::escape;
 use hind_model::ha::kubernetes::{ApiServer, OBJECT_NAME, is_object_name};
 use hind_web::health::Probe;
 use serde_json::json;
@@ -13,9 +16,6 @@ use tokio::runtime::{self, Runtime};
 use ureq::http::Method;
 
 use super::Shared;
-use crate::kubernetes::{Client, Object, Reply};
-use crate::logging::catalogue::arbiters;
-use crate::logging::escape;
 
 const PERIOD: Duration = Duration::from_millis(100);
 /// How often an unchanged label is written again, in case a delayed request of the peer has overwritten it.

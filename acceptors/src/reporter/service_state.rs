@@ -3,11 +3,11 @@
 
 use std::time::{Duration, Instant};
 
+use hind_system::systemd::{self, NotifyState};
 use hind_web::health::Probe;
 use hind_web::status::{Replica, Role, Status};
 
 use super::Shared;
-use crate::system::systemd::{self, NotifyState};
 
 const PERIOD: Duration = Duration::from_secs(1);
 const PERIOD_UNTIL_READY: Duration = Duration::from_millis(10);

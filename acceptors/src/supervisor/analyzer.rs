@@ -10,11 +10,10 @@ use std::thread;
 use std::time::Duration;
 
 use hind_config::broker::core::{CriticalAnalyzer, CriticalAnalyzerPolicy};
+use hind_connections::runtime::turn::Turn;
+use hind_logging::catalogue::server;
+use hind_startup::disks::Disks;
 use tokio::sync::{mpsc, watch};
-
-use crate::logging::catalogue::server;
-use crate::runtime::turn::Turn;
-use crate::startup::disks::Disks;
 
 #[doc(hidden)]
 pub use crate::compat::analyzer::*;

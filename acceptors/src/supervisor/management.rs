@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
+use hind_connections::acceptor::tls;
+use hind_connections::connection::SharedContext;
+use hind_connections::deferred::{DeferredEffect, DeferredEffects};
+use hind_connections::login::LoginChecker;
 use hind_engine::management::host::{HostAnswer, HostRequest, HostState};
 use hind_ha::input::Input;
 use hind_model::id::Ticket;
 use hind_model::json::Json;
+use hind_startup::options::{InstanceFiles, News, Watch};
 use tokio::task::spawn_blocking;
 
 use super::Supervisor;
-use super::deferred::{DeferredEffect, DeferredEffects};
-use crate::acceptor::tls;
-use crate::auth::login::LoginChecker;
-use crate::connection::SharedContext;
-use crate::options::{InstanceFiles, News, Watch};
 
 /// The result of an operation, and the configuration that it has reloaded.
 type Done = Result<(Json, Option<News>), String>;

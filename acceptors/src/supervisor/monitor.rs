@@ -6,22 +6,21 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use hind_arbiters::{ArbiterOptions, LockOptions};
+use hind_connections::connection::SharedContext;
+use hind_disk::usage::FreeSpaceLimit;
 use hind_engine::management::facts::Backup;
 use hind_ha::input::DiskUsage;
 use hind_ha::status::{NodeStatus, PairStatus, Phase};
 use hind_model::topology::Topology;
+use hind_startup::disks::Disks;
+use hind_startup::options::BrokerOptions;
+use hind_system::process;
 use hind_web::status::{
     Acceptor, Arbiter, Disk, Dropped, Lag, Measurements, Memory, Monitor, Pair, Replica, Role,
     Status,
 };
 use parking_lot::Mutex;
-
-use crate::arbiter::{ArbiterOptions, LockOptions};
-use crate::connection::SharedContext;
-use crate::disk::usage::FreeSpaceLimit;
-use crate::options::BrokerOptions;
-use crate::startup::disks::Disks;
-use crate::system::process;
 
 /// For how long after a read the status counts as watched.
 const WATCHED_FOR: Duration = Duration::from_secs(120);

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::connection::SharedContext;
+use hind_connections::connection::SharedContext;
 
 /// One line about the broker. Takes no lock of the node, so it also works while a turn hangs.
 pub(crate) fn state(

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::runtime::turn::Turn;
-use crate::system::allocator;
+use hind_connections::runtime::turn::Turn;
+use hind_system::allocator;
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// Less than this many bytes are not worth holding the allocator's locks for.

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use crate::logging::catalogue::server;
-use crate::logging::line::Line;
-use crate::runtime::turn::Turn;
+use hind_connections::runtime::turn::Turn;
+use hind_logging::catalogue::server;
+use hind_logging::line::Line;
 
 /// The interval between two checks.
 pub const PERIOD: Duration = Duration::from_secs(1);

@@ -4,15 +4,15 @@
 use crate::source::Source;
 use crate::tree::{File, live_sources};
 
-const CATALOGUE: &str = "acceptors/src/logging/catalogue/";
+const CATALOGUE: &str = "acceptors/logging/src/catalogue/";
 
 /// The code that defines lines and writes them out.
 const EXEMPT: &[&str] = &[
     CATALOGUE,
-    "acceptors/src/compat.rs",
-    "acceptors/src/logging/line.rs",
-    "acceptors/src/logging/log.rs",
-    "acceptors/src/logging/log/",
+    "acceptors/logging/src/compat.rs",
+    "acceptors/logging/src/line.rs",
+    "acceptors/logging/src/log.rs",
+    "acceptors/logging/src/log/",
 ];
 
 /// The places where live code could log at WARN or ERROR without an entry: by a constructor for embedding programs, by
@@ -93,7 +93,7 @@ mod tests {
     fn an_entry_that_is_never_logged_is_found() {
         let files = [
             File::new(
-                "acceptors/src/logging/catalogue/pair.rs",
+                "acceptors/logging/src/catalogue/pair.rs",
                 "USED = HIND5001, Warn,\nUNUSED = AMQ222091, Warn,\n",
             ),
             File::new(
@@ -103,7 +103,7 @@ mod tests {
         ];
         assert_eq!(
             unused_entries(&files),
-            ["acceptors/src/logging/catalogue/pair.rs: UNUSED is never logged"]
+            ["acceptors/logging/src/catalogue/pair.rs: UNUSED is never logged"]
         );
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Runs the disk contract against the simulated disk, and tests what its crashes leave.
 
-use hind_acceptors::disk::contract::{self, Subject};
+use hind_disk::contract::{self, Subject};
 use hind_engine::storage::request::Write;
 use hind_engine::storage::{Content, Position};
 

@@ -2,7 +2,7 @@
 //! Tests of the simulated page files: what crashes leave, and injected damage. `disk/tests.rs` runs the contract that
 //! all disks share.
 
-use hind_acceptors::disk::contract::{self, Subject};
+use hind_disk::contract::{self, Subject};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, PageRequest, Segment, Write};
 

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The HTTP client for etcd and Kubernetes: `ureq` with Hind's [`Resolver`] and certificate checks, and without a proxy.
+
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_connections::connector::resolver::Resolver;
+use hind_tls::rustls::{ClientConnection, StreamOwned};
+use hind_tls::{Client, Pem};
+use ureq::config::Config;
+use ureq::http::Uri;
+use ureq::unversioned::resolver::{self, DefaultResolver, ResolvedSocketAddrs};
+use ureq::unversioned::transport::{
+    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, TcpConnector,
+    Transport, TransportAdapter,
+};
+use ureq::{Agent, Error};
+
+/// An agent whose requests take at most `timeout` and never wait for a name lookup.
+pub(crate) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {
+    let config = Agent::config_builder()
+        .timeout_global(Some(timeout))
+        .http_status_as_error(false)
+        .proxy(None);
+    let client = match pem {
+        Some(pem) => Client::from_pem(pem).map_err(|error| error.to_string()),
+        None => Err("TLS is not configured".to_owned()),
+    };
+    let connector = ().chain(TcpConnector::default()).chain(TlsConnector(client));
+    Agent::with_parts(config.build(), connector, Cached(resolver.clone()))
+}
+
+/// The `host:port` of an endpoint's URL.
+pub(crate) fn server(endpoint: &str) -> Option<String> {
+    server_of(&endpoint.parse().ok()?)
+}
+
+fn server_of(uri: &Uri) -> Option<String> {
+    DefaultResolver::host_and_port(uri.scheme()?, uri.authority()?)
+}
+
+#[derive(Debug)]
+struct Cached(Resolver);
+
+impl resolver::Resolver for Cached {
+    fn resolve(&self, uri: &Uri, _: &Config, _: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
+        let server = server_of(uri).ok_or(Error::HostNotFound)?;
+        let mut addresses = self.empty();
+        // Both resolvers keep at most 16 addresses.
+        for address in self.0.cached(&server)?.into_iter().take(16) {
+            addresses.push(address);
+        }
+        Ok(addresses)
+    }
+}
+
+/// Adds TLS to `https` connections. `ureq`'s own connector accepts no custom certificate verifier.
+#[derive(Debug)]
+struct TlsConnector(Result<Client, String>);
+
+impl<Tcp: Transport> Connector<Tcp> for TlsConnector {
+    type Out = Either<Tcp, TlsTransport<Tcp>>;
+
+    fn connect(
+        &self,
+        details: &ConnectionDetails<'_>,
+        tcp: Option<Tcp>,
+    ) -> Result<Option<Self::Out>, Error> {
+        let tcp = match tcp {
+            Some(tcp) if details.needs_tls() => tcp,
+            plain => return Ok(plain.map(Either::A)),
+        };
+        let client = self.0.clone().map_err(io::Error::other)?;
+        let name = client.server_name(details.uri.host().unwrap_or_default());
+        let name = name.map_err(io::Error::other)?;
+        let session = ClientConnection::new(client.config(), name).map_err(io::Error::other)?;
+        let socket = TransportAdapter::new(tcp, Arc::clone(&details.current_time));
+        let config = details.config;
+        // The handshake is part of the first write, under that write's time limit.
+        Ok(Some(Either::B(TlsTransport {
+            stream: StreamOwned::new(session, socket),
+            buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
+        })))
+    }
+}
+
+struct TlsTransport<Tcp: Transport> {
+    stream: StreamOwned<ClientConnection, TransportAdapter<Tcp>>,
+    buffers: LazyBuffers,
+}
+
+impl<Tcp: Transport> std::fmt::Debug for TlsTransport<Tcp> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("TlsTransport").finish_non_exhaustive()
+    }
+}
+
+impl<Tcp: Transport> Transport for TlsTransport<Tcp> {
+    fn buffers(&mut self) -> &mut dyn Buffers {
+        &mut self.buffers
+    }
+
+    fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), Error> {
+        self.stream.sock.set_timeout(timeout);
+        Ok(self.stream.write_all(&self.buffers.output()[..amount])?)
+    }
+
+    fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, Error> {
+        self.stream.sock.set_timeout(timeout);
+        let received = self.stream.read(self.buffers.input_append_buf())?;
+        self.buffers.input_appended(received);
+        Ok(received > 0)
+    }
+
+    fn is_open(&mut self) -> bool {
+        self.stream.sock.get_mut().is_open()
+    }
+
+    fn is_tls(&self) -> bool {
+        true
+    }
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Requests to the Kubernetes API server, with the pod's service account.
+//!
+//! Hind needs three requests, so it does not link a client library with the types of the whole API.
+
+use std::time::Duration;
+use std::{fs, io};
+
+use hind_connections::connector::resolver::Resolver;
+use hind_model::ha::kubernetes::{ApiServer, SERVICE_ACCOUNT};
+use hind_tls::Pem;
+use serde_json::Value;
+use ureq::http::{Method, Request};
+
+use crate::http_agent;
+
+const REPLY_BYTES_MAX: u64 = 4 << 20;
+/// How much of an error message is kept.
+const MESSAGE_CHARS_MAX: usize = 400;
+
+/// A client for the objects of one namespace. [`Client::send`] blocks.
+#[derive(Debug)]
+pub struct Client {
+    server: ApiServer,
+    namespace: Option<String>,
+    timeout: Duration,
+    resolver: Resolver,
+    /// With the certificates that it trusts.
+    agent: Option<(Option<Pem>, ureq::Agent)>,
+}
+
+/// An object of the API.
+#[derive(Clone, Copy, Debug)]
+pub enum Object<'a> {
+    Lease(&'a str),
+    Pod(&'a str),
+}
+
+/// The server's answer, unless it is an error that repeating does not mend.
+#[derive(Debug)]
+pub enum Reply {
+    /// The object, as it is after the request.
+    Object(Value),
+    /// The object does not exist.
+    NotFound,
+    /// The object was changed or created since it was read.
+    Conflict,
+}
+
+impl Client {
+    /// Without a `namespace`, it is that of the service account. Must be called inside a runtime.
+    pub fn new(server: &ApiServer, namespace: Option<&str>, timeout: Duration) -> Self {
+        let client = Self {
+            server: server.clone(),
+            namespace: namespace.map(str::to_owned),
+            timeout,
+            resolver: Resolver::default(),
+            agent: None,
+        };
+        if let Some(address) = client.address() {
+            client.resolver.prefetch(&address);
+        }
+        client
+    }
+
+    fn address(&self) -> Option<String> {
+        http_agent::server(self.server.url.as_ref()?)
+    }
+
+    /// Looks the server's name up, which [`Client::send`] does not wait for.
+    pub fn resolve(&self) -> impl Future<Output = ()> + use<> {
+        let (resolver, addresses) = (self.resolver.clone(), Vec::from_iter(self.address()));
+        async move {
+            if !addresses.is_empty() {
+                resolver.resolve_some(&addresses, 1).await;
+            }
+        }
+    }
+
+    /// Sends `GET`, `PUT` or a merge `PATCH`.
+    ///
+    /// # Errors
+    /// The cause, with the remedy where one is known. The request may have taken effect.
+    pub fn send(
+        &mut self,
+        method: Method,
+        object: Object<'_>,
+        body: Option<&Value>,
+    ) -> Result<Reply, String> {
+        let server = self.server.url.clone().ok_or(
+            "neither KUBERNETES_SERVICE_HOST nor KUBERNETES_API_URI is set (run the broker in a pod, or set one of them)",
+        )?;
+        let namespace = self.namespace()?;
+        let (group, resource, name) = match object {
+            Object::Lease(name) => ("apis/coordination.k8s.io/v1", "leases", name),
+            Object::Pod(name) => ("api/v1", "pods", name),
+        };
+        let url = format!("{server}/{group}/namespaces/{namespace}/{resource}/{name}");
+        let content_type = match method {
+            Method::PATCH => "application/merge-patch+json",
+            _ => "application/json",
+        };
+        // The kubelet replaces the token before it expires.
+        let token = read(&self.server.token_path)?;
+        let request = Request::builder()
+            .method(method)
+            .uri(url)
+            .header("Authorization", format!("Bearer {}", token.trim()))
+            .header("Accept", "application/json")
+            .header("Content-Type", content_type)
+            .header("User-Agent", concat!("hind/", env!("CARGO_PKG_VERSION")))
+            .body(body.map(Value::to_string).unwrap_or_default());
+        let failed = |error: &dyn std::fmt::Display| format!("{server}: {error}");
+        let request = request.map_err(|error| failed(&error))?;
+        let response = self.agent(&server)?.run(request);
+        let mut response = response.map_err(|error| failed(&self.unanswered(&error)))?;
+        let content = response.body_mut().with_config().limit(REPLY_BYTES_MAX);
+        let content = content.read_to_vec().map_err(|error| failed(&error))?;
+        reply(response.status().as_u16(), &content, resource).map_err(|error| failed(&error))
+    }
+
+    /// Describes the failure, and makes the next request try another address of the server.
+    fn unanswered(&self, error: &ureq::Error) -> String {
+        if let Some(address) = self.address() {
+            self.resolver.demote(&address);
+        }
+        match error {
+            ureq::Error::Timeout(_) => format!("no answer within {:?}", self.timeout),
+            other => other.to_string(),
+        }
+    }
+
+    fn namespace(&mut self) -> Result<String, String> {
+        if let Some(namespace) = &self.namespace {
+            return Ok(namespace.clone());
+        }
+        let path = format!("{SERVICE_ACCOUNT}/namespace");
+        let namespace = match fs::read_to_string(&path) {
+            Ok(text) => text.trim().to_owned(),
+            // As in Artemis. Another error must not lead to the Lease of another namespace.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => "default".to_owned(),
+            Err(error) => return Err(format!("cannot read {path}: {error}")),
+        };
+        Ok(self.namespace.insert(namespace).clone())
+    }
+
+    /// The agent is replaced when the cluster's certificate authority is.
+    fn agent(&mut self, server: &str) -> Result<&ureq::Agent, String> {
+        let trusted = (!server.starts_with("http:")).then(|| read(&self.server.ca_path));
+        let pem = trusted.transpose()?.map(|trusted| Pem {
+            trusted,
+            identity: None,
+        });
+        self.agent.take_if(|(known, _)| *known != pem);
+        let (_, agent) = self.agent.get_or_insert_with(|| {
+            let agent = http_agent::agent(self.timeout, pem.as_ref(), &self.resolver);
+            (pem, agent)
+        });
+        Ok(agent)
+    }
+}
+
+fn read(path: &str) -> Result<String, String> {
+    fs::read_to_string(path).map_err(|error| {
+        format!("cannot read {path}: {error} (mount the service account's token into the pod)")
+    })
+}
+
+fn reply(status: u16, content: &[u8], resource: &str) -> Result<Reply, String> {
+    let value: Value = serde_json::from_slice(content).unwrap_or_default();
+    match status {
+        200 | 201 if value["metadata"]["resourceVersion"].is_string() => Ok(Reply::Object(value)),
+        200 | 201 => Err("the reply contains no object".to_owned()),
+        // A missing namespace, or a server that is no API server, answers 404 too.
+        404 if value["details"]["kind"] == resource => Ok(Reply::NotFound),
+        409 => Ok(Reply::Conflict),
+        // An update without a resource version creates a Lease, and is invalid if one exists.
+        422 if value["details"]["causes"][0]["field"] == "metadata.resourceVersion" => {
+            Ok(Reply::Conflict)
+        }
+        _ => {
+            let text = String::from_utf8_lossy(content);
+            let message = value["message"].as_str().unwrap_or(text.trim());
+            let message: String = message.chars().take(MESSAGE_CHARS_MAX).collect();
+            let remedy = match status {
+                401 => " (the service account's token is expired or not of this cluster)",
+                403 => " (allow this in the Role of the pod's service account)",
+                _ => "",
+            };
+            Err(format!("HTTP {status}: {message}{remedy}"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_api_server_can_report_an_object_as_missing_or_written() {
+        let outcome = |status, content: &str| match reply(status, content.as_bytes(), "leases") {
+            Ok(Reply::Object(_)) => "object".to_owned(),
+            Ok(Reply::NotFound) => "not found".to_owned(),
+            Ok(Reply::Conflict) => "conflict".to_owned(),
+            Err(error) => error,
+        };
+        assert_eq!(
+            outcome(201, r#"{"metadata":{"resourceVersion":"7"}}"#),
+            "object"
+        );
+        assert_eq!(outcome(200, "<html>"), "the reply contains no object");
+        assert_eq!(
+            outcome(404, r#"{"details":{"kind":"leases"}}"#),
+            "not found"
+        );
+        let namespace = r#"{"message":"no such namespace","details":{"kind":"namespaces"}}"#;
+        assert_eq!(outcome(404, namespace), "HTTP 404: no such namespace");
+        assert_eq!(outcome(404, "page not found\n"), "HTTP 404: page not found");
+        assert_eq!(outcome(500, &"x".repeat(9_999)).len(), 410);
+    }
+}

@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Clients of the arbiters that decide which broker of a pair is active, and the servers that vote.
+#![forbid(unsafe_code)]
+
+mod compat;
+mod coordinator;
+mod etcd;
+mod file;
+mod file_lock;
+mod http_agent;
+#[doc(hidden)]
+pub mod kubernetes;
+mod lease;
+mod lock;
+mod voter_set;
+mod voters;
+pub mod witness;
+mod zookeeper;
+
+use std::io;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+pub use hind_ha::arbiter::{Answer, Asked, Question, Register};
+use hind_ha::identity::{BrokerId, NodeId, VoterSet};
+use hind_ha::input::Input;
+use hind_ha::peer::codec::Greeting;
+use hind_model::time::Instant;
+use tokio::runtime::Builder;
+use tokio::sync::mpsc;
+
+pub use crate::voter_set::VoterSearch;
+pub use coordinator::{CoordinatorOptions, Coordinators};
+use hind_connections::connector::dialer::Dialer;
+use hind_connections::runtime::turn::Turn;
+use hind_system::entropy;
+pub use lock::LockOptions;
+use lock::Manager;
+
+#[doc(hidden)]
+pub use crate::compat::arbiter::*;
+
+/// The time limit for a request to the voters. A request that times out may still take effect.
+const VOTE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The kind and location of a pair's arbiter.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ArbiterOptions {
+    /// A fixed set of witnesses or voters.
+    Voters {
+        /// Their addresses (`host:port`).
+        seats: Vec<String>,
+        /// `cluster-user` and `cluster-password`.
+        member: Greeting,
+    },
+    /// The brokers of the cluster. Until there are enough of them, the pair has no arbiter.
+    Cluster(VoterSearch),
+    /// A lock manager.
+    Lock(LockOptions),
+}
+
+impl ArbiterOptions {
+    /// The lock manager, if it is one.
+    pub fn lock(&mut self) -> Option<&mut LockOptions> {
+        match self {
+            Self::Lock(options) => Some(options),
+            Self::Voters { .. } | Self::Cluster(_) => None,
+        }
+    }
+}
+
+/// Sends requests to the arbiter, one at a time.
+#[derive(Debug)]
+pub struct ArbiterClient {
+    questions: mpsc::UnboundedSender<Asked>,
+}
+
+enum Backend {
+    Voters(Box<voters::Client>),
+    Lock(Box<Manager>),
+}
+
+impl Backend {
+    fn to(options: &ArbiterOptions, dialer: &Dialer) -> Self {
+        let voters = |client| Self::Voters(Box::new(client));
+        match options {
+            ArbiterOptions::Voters { seats, member } => {
+                voters(voters::Client::new(member, Some(seats), dialer))
+            }
+            ArbiterOptions::Cluster(search) => {
+                voters(voters::Client::new(&search.member, None, dialer))
+            }
+            ArbiterOptions::Lock(options) => Self::Lock(Box::new(Manager::new(options))),
+        }
+    }
+
+    /// `None`: the request failed, and may or may not have taken effect.
+    async fn ask(&mut self, asked: Asked) -> Option<Answer> {
+        match self {
+            Self::Voters(client) => client.ask(&asked).await,
+            Self::Lock(manager) => manager.ask(asked.into()).await,
+        }
+    }
+}
+
+/// Reads the arbiter's register for `node` from outside a broker; `None` if the arbiter does not answer.
+///
+/// # Errors
+/// The system provides no entropy or runtime.
+pub fn read_register(
+    options: &ArbiterOptions,
+    dialer: &Dialer,
+    node: NodeId,
+    voters: VoterSet,
+) -> io::Result<Option<Answer>> {
+    // Under a random id, because the running broker may be asking at the same time.
+    let asked = Asked {
+        at: Instant::default(),
+        node,
+        broker: BrokerId(entropy::node_seed()?.to_be_bytes()),
+        electorate: voters,
+        question: Question::Read,
+    };
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let answer = runtime.block_on(async { Backend::to(options, dialer).ask(asked).await });
+    // A request that timed out may still block a thread.
+    runtime.shutdown_background();
+    Ok(answer.filter(|answer| *answer != Answer::Unknown))
+}
+
+impl ArbiterClient {
+    /// Starts the client. Every answer goes to `turn`. Must be called inside a runtime.
+    pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
+        if let ArbiterOptions::Cluster(search) = options {
+            voter_set::start(search.clone(), dialer.clone(), turn);
+        }
+        let backend = Backend::to(options, dialer);
+        // Bounded by the node, which sends a request only after the last was answered.
+        let (questions, asked) = mpsc::unbounded_channel();
+        tokio::spawn(run_requests(backend, asked, Arc::downgrade(turn)));
+        Self { questions }
+    }
+
+    /// Queues a request.
+    pub fn ask(&self, asked: Asked) {
+        // The receiver ends only with the broker.
+        let _ = self.questions.send(asked);
+    }
+}
+
+async fn run_requests(
+    mut backend: Backend,
+    mut questions: mpsc::UnboundedReceiver<Asked>,
+    turn: Weak<Turn>,
+) {
+    while let Some(asked) = questions.recv().await {
+        let at = asked.at;
+        let answer = backend.ask(asked).await.unwrap_or(Answer::Unknown);
+        let Some(turn) = turn.upgrade() else { return };
+        turn.submit(Input::Arbiter(at, answer));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_ha::arbiter::codec::register_to_bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_read_from_outside_returns_the_register_without_taking_the_lock() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let options = ArbiterOptions::Lock(LockOptions::Files(folder.path().to_owned()));
+        let node = NodeId([9; 16]);
+        let look = || {
+            read_register(&options, &Dialer::default(), node, VoterSet::default())
+                .expect("a runtime")
+        };
+        let stands = |register| {
+            let leased = None;
+            Some(Answer::Stands { register, leased })
+        };
+        assert_eq!(look(), stands(None));
+        let holder = BrokerId([1; 16]);
+        let register = Register {
+            epoch: 3,
+            holder,
+            in_sync: vec![holder],
+        };
+        let kept = folder.path().join(format!("{node}.register"));
+        std::fs::write(kept, register_to_bytes(&register)).expect("written");
+        assert_eq!(look(), stands(Some(register)));
+    }
+}

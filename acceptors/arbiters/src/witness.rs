@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A witness: a small process that does nothing but vote on which of two brokers may serve.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use hind_connections::socket::{Socket, tls};
+use hind_connections::vote_server::{VoteServer, VoteServerOptions, about};
+use hind_disk::data_directory;
+use hind_disk::lock_file::LockFile;
+pub use hind_ha::peer::codec::Greeting;
+use hind_logging::catalogue::arbiters;
+use hind_logging::line::Line;
+use hind_logging::quota::Quota;
+use hind_system::clock::Clock;
+use hind_system::signals::Signals;
+use hind_system::systemd::{self, NotifyState};
+use hind_tls::Server;
+use tokio::net::TcpListener;
+use tokio::runtime;
+use tokio::sync::mpsc;
+
+/// The options of a witness.
+#[derive(Clone, Debug)]
+pub struct WitnessOptions {
+    /// Where it listens (`host:port`).
+    pub listen: String,
+    /// The directory of its vote state; created if it is missing.
+    pub data: PathBuf,
+    /// The `cluster-user` and `cluster-password` that clients must send; `None` admits all.
+    pub member: Option<Greeting>,
+    /// The TLS configuration; `None` for plain TCP.
+    pub tls: Option<Arc<Server>>,
+}
+
+/// Runs until a signal stops it.
+///
+/// # Errors
+/// The folder or the address cannot be used, or what was written there cannot be read; or the disk fails later on.
+pub fn run(options: WitnessOptions) -> io::Result<()> {
+    data_directory::create(&options.data).map_err(about(&options.data))?;
+    let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
+    let path = options.data.join("witness.state");
+    let member = options.member;
+    let server = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
+    let runtime = runtime::Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let mut signals = Some(Signals::new()?);
+        let listener = TcpListener::bind(&options.listen).await;
+        let listener = listener.map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("cannot listen on {}: {error}", options.listen),
+            )
+        })?;
+        Line::server_info(format!(
+            "Started witness at {}, with its vote state in {}",
+            listener.local_addr()?,
+            options.data.display()
+        ))
+        .log();
+        systemd::notify(&[NotifyState::Ready]);
+        tokio::spawn(feed_watchdog());
+        let outcome = tokio::select! {
+            error = accept(&listener, Arc::new(server), options.tls) => Err(error),
+            () = Signals::next(&mut signals) => Ok(()),
+        };
+        systemd::notify(&[NotifyState::Stopping]);
+        outcome
+    })
+}
+
+/// Runs on the thread that answers the brokers, so it stops when that hangs.
+async fn feed_watchdog() {
+    let Some(period) = systemd::watchdog_period() else {
+        return;
+    };
+    loop {
+        systemd::notify(&[NotifyState::Watchdog]);
+        tokio::time::sleep(period).await;
+    }
+}
+
+/// Accepts connections until the disk fails.
+async fn accept(
+    listener: &TcpListener,
+    server: Arc<VoteServer>,
+    tls: Option<Arc<Server>>,
+) -> io::Error {
+    let (failed, mut failure) = mpsc::unbounded_channel();
+    let quota = Quota::default();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            Some(error) = failure.recv() => return error,
+        };
+        match accepted {
+            Ok((socket, peer)) => {
+                let (server, failed, tls) = (Arc::clone(&server), failed.clone(), tls.clone());
+                tokio::spawn(async move {
+                    let socket = match &tls {
+                        Some(tls) => match tls::accept(tls, socket, peer).await {
+                            Ok(socket) => socket,
+                            Err(why) => return refused(peer, why),
+                        },
+                        None => Socket::Plain(socket),
+                    };
+                    if let Err(error) = server.admit(socket, BytesMut::new()).await {
+                        // The receiver ends the process.
+                        let _ = failed.send(error);
+                    }
+                });
+            }
+            // Usually a lack of descriptors, which ends when a connection closes.
+            Err(error) => {
+                if quota.admits("", "accept", 1).is_some() {
+                    arbiters::WITNESS_ACCEPT_FAILED.log(format!(
+                        "The witness cannot accept connections: {error}. It retries; check the limit on open files."
+                    ));
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+}
+
+/// Logs a failed handshake, unless the client only closed the connection.
+fn refused(peer: SocketAddr, why: Option<String>) {
+    if let Some(why) = why {
+        arbiters::WITNESS_HANDSHAKE_FAILED.log(format!(
+            "TLS handshake with {peer} failed: {why}. The connection is closed; compare the TLS parameters of the witness \
+             and of the broker's connector."
+        ));
+    }
+}

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The rate-limited log lines about connections that an acceptor refuses or closes.
+
+use std::net::SocketAddr;
+
+use hind_logging::catalogue::acceptors;
+use hind_logging::line::Line;
+
+use super::{Acceptor, LINES_PER_MINUTE, detect};
+use crate::connection::{End, Protocol};
+use crate::socket::login_budget;
+
+impl Acceptor {
+    /// Logs why a connection ended, unless the end is a normal one.
+    pub(super) fn log_end(&self, peer: SocketAddr, end: &End) {
+        let name = &self.options.name;
+        let failed = |why: &str| {
+            acceptors::CONNECTION_FAILED.line(format!(
+                "Connection failure has been detected: {why} (client {peer}, acceptor {name})"
+            ))
+        };
+        match end {
+            End::Gone(_) | End::Orderly | End::Moved => {}
+            End::Refused(why) => self.log_limited("refused", LINES_PER_MINUTE, || failed(why)),
+            End::Violation(violation) => {
+                self.log_limited("violation", LINES_PER_MINUTE, || failed(&violation.to_string()));
+            }
+            End::HandshakeTimeout(timeout) => self.log_limited("handshake", LINES_PER_MINUTE, || {
+                acceptors::HANDSHAKE_TIMED_OUT.line(format!(
+                    "Timeout ({} seconds) on acceptor \"{name}\" during protocol handshake with {peer} has \
+                     occurred.",
+                    timeout.as_secs_f32()
+                ))
+            }),
+            End::Panicked => self.log_limited("panic", LINES_PER_MINUTE, || {
+                acceptors::CONNECTION_PANICKED.line(format!(
+                    "Closed the connection from {peer} on acceptor {name} after an internal error. Other clients are not \
+                     affected; report the panic message on standard error as a bug."
+                ))
+            }),
+        }
+    }
+
+    /// Logs a line that a client can provoke, at most `per_minute` times a minute for each `kind`.
+    pub(super) fn log_limited(
+        &self,
+        kind: &'static str,
+        per_minute: u32,
+        line: impl FnOnce() -> Line,
+    ) {
+        if let Some(suppressed) = self
+            .context
+            .quota
+            .admits(&self.options.name, kind, per_minute)
+        {
+            let mut line = line();
+            if suppressed > 0 {
+                line.text += &format!(" ({suppressed} similar lines were suppressed)");
+            }
+            line.log();
+        }
+    }
+
+    pub(super) fn log_over_login_budget(&self, peer: SocketAddr) {
+        self.log_limited("login budget", LINES_PER_MINUTE, || {
+            acceptors::LOGIN_BUDGET_EXHAUSTED.line(format!(
+                "Closed the connection from {peer} on acceptor {}: connections that have not logged in have used up their \
+                 shared budget of {} MiB. Clients that need at most {} KiB to log in are not affected. If this continues, \
+                 restrict which hosts can reach the acceptor.",
+                self.options.name,
+                login_budget::LIMIT >> 20,
+                login_budget::ALLOWANCE >> 10
+            ))
+        });
+    }
+
+    pub(super) fn log_not_implemented(&self, protocol: Protocol, peer: SocketAddr) {
+        self.log_limited(protocol.word(), 1, || {
+            acceptors::PROTOCOL_NOT_IMPLEMENTED.line(format!(
+                "Closed the connection from {peer} on acceptor {}: the client uses {}, for which the acceptor has no \
+                 state machine. Use a client of another protocol.",
+                self.options.name,
+                protocol.word()
+            ))
+        });
+    }
+
+    pub(super) fn log_not_enabled(&self, read: &[u8], peer: SocketAddr) {
+        let (kind, protocol) = match detect::guess(read) {
+            Some(protocol) => (protocol.word(), protocol.word()),
+            None => ("unknown", "an unknown protocol"),
+        };
+        self.log_limited(kind, 1, || {
+            acceptors::PROTOCOL_NOT_ENABLED.line(format!(
+                "Closed the connection from {peer} on acceptor {}: the client uses {protocol}, but the acceptor has the \
+                 protocols [{}]. Check the client's port and TLS setting.",
+                self.options.name,
+                self.protocol_names()
+            ))
+        });
+    }
+}

@@ -1,0 +1,381 @@
+// SPDX-License-Identifier: Apache-2.0
+//! All acceptors of a broker. They open and close together, or one at a time on an operator's request.
+
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use hind_logging::catalogue::acceptors;
+use hind_logging::line::Line;
+use hind_logging::lines;
+use hind_web::status::{self, AcceptorState};
+use parking_lot::Mutex;
+use socket2::{Domain, Socket, Type};
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::Acceptor;
+use super::relay::Relays;
+use crate::acceptor::options::AcceptorOptions;
+use crate::connection::SharedContext;
+use crate::login::LoginChecker;
+
+/// All acceptors of a broker.
+#[derive(Debug)]
+pub struct Acceptors {
+    all: Vec<Arc<Acceptor>>,
+    open: Vec<Listener>,
+    is_open: bool,
+    closing: Closing,
+}
+
+/// The tokens that end connections when their acceptor closes. They are replaced when it opens.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Closing {
+    /// Cancelled at once. Ends the connections whose protocol is not yet detected.
+    pub handshakes: CancellationToken,
+    /// Cancelled after the grace period. Ends all connections.
+    pub disconnect: CancellationToken,
+}
+
+/// A listening socket and its accept task.
+#[derive(Debug)]
+struct Listener {
+    name: String,
+    address: SocketAddr,
+    closing: CancellationToken,
+    accepting: JoinHandle<()>,
+}
+
+/// Listening sockets without an accept task yet.
+type Bound = Vec<(TcpListener, SocketAddr)>;
+
+impl Closing {
+    /// Tokens for one acceptor, which are also cancelled with these.
+    fn child(&self) -> Self {
+        Self {
+            handshakes: self.handshakes.child_token(),
+            disconnect: self.disconnect.child_token(),
+        }
+    }
+
+    fn disconnect_after(&self, grace: Duration) {
+        let disconnect = self.disconnect.clone();
+        tokio::spawn(async move {
+            tokio::time::sleep(grace).await;
+            disconnect.cancel();
+        });
+    }
+}
+
+impl Acceptors {
+    /// Creates the acceptors, closed. `connections` tracks the tasks of their connections.
+    pub fn new(
+        options: Vec<AcceptorOptions>,
+        context: &Arc<SharedContext>,
+        connections: &TaskTracker,
+    ) -> Self {
+        let ports = Relays::core_ports(options.iter());
+        let acceptor = |options| Acceptor::closed(options, &ports, context, connections);
+        Self {
+            all: options.into_iter().map(acceptor).collect(),
+            open: Vec::new(),
+            is_open: false,
+            closing: Closing::default(),
+        }
+    }
+
+    /// Adds an acceptor, and opens it if the others are open. Returns the lines to log.
+    ///
+    /// # Errors
+    /// The line to log if it cannot be bound.
+    pub fn add(
+        &mut self,
+        options: AcceptorOptions,
+        context: &Arc<SharedContext>,
+        connections: &TaskTracker,
+    ) -> Result<Vec<Line>, Line> {
+        let (name, lock) = (options.name.clone(), options.lock.clone());
+        let ports = Relays::core_ports(self.all.iter().map(|it| &it.options).chain([&options]));
+        let acceptor = Acceptor::closed(options, &ports, context, connections);
+        acceptor.stopped.store(lock.is_some(), Ordering::Relaxed);
+        self.all.push(acceptor);
+        match lock {
+            Some(lock) => Ok(vec![lines::acceptor_waits(&name, &lock)]),
+            None if self.is_open => self.start(&name),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    /// Removes an acceptor and disconnects its clients. Returns the line to log.
+    pub async fn remove(&mut self, name: &str) -> Option<Line> {
+        let index = self.all.iter().position(|it| it.options.name == name)?;
+        let acceptor = self.all.remove(index);
+        let closing = acceptor.closing.lock().clone();
+        closing.handshakes.cancel();
+        self.close_listeners(name).await;
+        closing.disconnect.cancel();
+        Some(lines::acceptor_removed(name))
+    }
+
+    /// Closes the listening sockets of an acceptor, and waits until its port is free.
+    async fn close_listeners(&mut self, name: &str) {
+        for open in self.open.extract_if(.., |open| open.name == name) {
+            open.closing.cancel();
+            // The panic hook has reported any panic.
+            let _ = open.accepting.await;
+        }
+    }
+
+    /// Binds all acceptors, which must be closed, and then starts to accept on all. Returns the lines to log.
+    ///
+    /// # Errors
+    /// The line to log if one cannot be bound. None is open then.
+    pub fn open(&mut self) -> Result<Vec<Line>, Line> {
+        let mut lines = Vec::new();
+        let mut bound = Vec::new();
+        // An acceptor with a lock coordinator opens when that gets its lock.
+        for acceptor in self.all.iter().filter(|it| it.options.lock.is_none()) {
+            bound.push((Arc::clone(acceptor), acceptor.bind(&mut lines)?));
+        }
+        // A stop by management does not outlast an activation.
+        for acceptor in &self.all {
+            let waits = acceptor.options.lock.is_some();
+            acceptor.stopped.store(waits, Ordering::Relaxed);
+        }
+        self.closing = Closing::default();
+        self.is_open = true;
+        for (acceptor, listeners) in bound {
+            self.accept(&acceptor, listeners);
+        }
+        Ok(lines)
+    }
+
+    /// Starts a stopped acceptor. Returns the lines to log.
+    ///
+    /// # Errors
+    /// The line to log if it cannot be bound.
+    pub fn start(&mut self, name: &str) -> Result<Vec<Line>, Line> {
+        let mut lines = Vec::new();
+        let Some(acceptor) = self.named(name) else {
+            return Ok(lines);
+        };
+        if self.closing.handshakes.is_cancelled() {
+            // All acceptors are closing.
+            return Ok(lines);
+        }
+        if !self.open.iter().any(|open| open.name == name) {
+            let bound = acceptor.bind(&mut lines)?;
+            self.accept(&acceptor, bound);
+        } else if acceptor.stopped.load(Ordering::Relaxed) {
+            lines.push(lines::acceptor_started(name));
+        }
+        acceptor.stopped.store(false, Ordering::Relaxed);
+        Ok(lines)
+    }
+
+    /// Stops an acceptor: it admits no more clients, and disconnects its clients after `grace`. Returns the line to log.
+    pub async fn stop(&mut self, name: &str, grace: Duration) -> Option<Line> {
+        let acceptor = self.named(name)?;
+        if acceptor.stopped.swap(true, Ordering::Relaxed) {
+            return None;
+        }
+        let closing = std::mem::replace(&mut *acceptor.closing.lock(), self.closing.child());
+        closing.handshakes.cancel();
+        closing.disconnect_after(grace);
+        // A peer takes a refused connection for a dead broker, so in a pair the socket stays open and only clients are
+        // refused.
+        if !acceptor.context.peers.is_configured() {
+            self.close_listeners(name).await;
+        }
+        Some(lines::acceptor_stopped(name))
+    }
+
+    /// The names of the acceptors that this lock coordinator opens and closes.
+    pub fn coordinated_by(&self, lock: &str) -> Vec<String> {
+        let all = self.all.iter().map(|acceptor| &acceptor.options);
+        let coordinated = all.filter(|it| it.lock.as_deref() == Some(lock));
+        coordinated.map(|it| it.name.clone()).collect()
+    }
+
+    /// The keys of an acceptor that uses TLS.
+    #[doc(hidden)]
+    pub fn keys_of(&self, name: &str) -> Option<Arc<hind_tls::Server>> {
+        self.named(name)?.options.tls.clone()
+    }
+
+    /// The login checker of each acceptor.
+    #[doc(hidden)]
+    pub fn login_checkers(&self) -> impl Iterator<Item = &Arc<LoginChecker>> {
+        self.all.iter().map(|acceptor| &acceptor.login)
+    }
+
+    fn named(&self, name: &str) -> Option<Arc<Acceptor>> {
+        let mut all = self.all.iter();
+        all.find(|acceptor| acceptor.options.name == name).cloned()
+    }
+
+    fn accept(&mut self, acceptor: &Arc<Acceptor>, listeners: Bound) {
+        *acceptor.closing.lock() = self.closing.child();
+        for (listener, address) in listeners {
+            let closing = CancellationToken::new();
+            let accepting = Arc::clone(acceptor).accept(listener, closing.clone());
+            self.open.push(Listener {
+                name: acceptor.options.name.clone(),
+                address,
+                closing,
+                accepting: tokio::spawn(accepting),
+            });
+        }
+    }
+
+    /// Whether the acceptors are open.
+    pub fn is_open(&self) -> bool {
+        self.is_open
+    }
+
+    /// Closes all listening sockets. Established connections continue.
+    pub async fn close(&mut self) {
+        self.closing.handshakes.cancel();
+        self.is_open = false;
+        for open in &self.open {
+            open.closing.cancel();
+        }
+        for open in self.open.drain(..) {
+            // The panic hook has reported any panic.
+            let _ = open.accepting.await;
+        }
+    }
+
+    /// Disconnects the remaining clients after `grace`. A client that does not read would never see the broker's close frame.
+    pub fn disconnect_after(&self, grace: Duration) {
+        self.closing.disconnect_after(grace);
+    }
+
+    /// Each acceptor, and whether it takes clients.
+    #[doc(hidden)]
+    pub fn states(&self) -> Vec<status::Acceptor> {
+        let with_state = |acceptor: &Arc<Acceptor>| {
+            let options = &acceptor.options;
+            let listens = self.open.iter().any(|open| open.name == options.name);
+            let state = match acceptor.stopped.load(Ordering::Relaxed) {
+                false if listens => AcceptorState::Open,
+                true if options.lock.is_some() => AcceptorState::Inactive,
+                _ => AcceptorState::Down,
+            };
+            let name = options.name.as_str().into();
+            status::Acceptor { name, state }
+        };
+        self.all.iter().map(with_state).collect()
+    }
+
+    /// Where clients are accepted now: acceptor name and address.
+    pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
+        let named = |open: &Listener| (open.name.clone(), open.address);
+        self.open.iter().map(named).collect()
+    }
+}
+
+impl Acceptor {
+    /// An acceptor that is not bound yet.
+    fn closed(
+        options: AcceptorOptions,
+        core_ports: &Arc<[u16]>,
+        context: &Arc<SharedContext>,
+        connections: &TaskTracker,
+    ) -> Arc<Self> {
+        let own = options.login.as_ref().and_then(|it| it.desk.as_ref());
+        let login = own.unwrap_or(&context.login);
+        Arc::new(Self {
+            protocols: options.protocols.iter().map(|it| it.protocol).collect(),
+            login: Arc::clone(login),
+            options,
+            context: Arc::clone(context),
+            connections: connections.clone(),
+            connected: AtomicUsize::new(0),
+            stopped: AtomicBool::new(false),
+            closing: Mutex::default(),
+            relays: Relays::new(Arc::clone(core_ports)),
+        })
+    }
+
+    /// Listens on each of its hosts, unless it has a `closed_reason`. Appends the lines to log.
+    fn bind(&self, lines: &mut Vec<Line>) -> Result<Bound, Line> {
+        let options = &self.options;
+        if let Some(why) = &options.closed_reason {
+            let text = format!("Acceptor {} is not started: {why}", options.name);
+            lines.push(acceptors::NOT_STARTED.line(text));
+            return Ok(Vec::new());
+        }
+        let mut bound = Vec::new();
+        for host in &options.hosts {
+            let listeners = bind(options, host)
+                .map_err(|error| lines::not_listening(&options.name, host, options.port, &error))?;
+            let port = listeners[0].1.port();
+            lines.push(lines::listening(host, port, &self.protocol_names()));
+            bound.extend(listeners);
+        }
+        Ok(bound)
+    }
+}
+
+/// Listens at every address of `host`; an address family the machine does not have is left out if another is there.
+#[doc(hidden)]
+pub fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
+    let bare = host.trim_start_matches('[').trim_end_matches(']');
+    let mut port = options.port;
+    let mut bound = Bound::new();
+    let mut missing = None;
+    for mut address in (bare, port).to_socket_addrs()? {
+        address.set_port(port);
+        if bound.iter().any(|(_, known)| *known == address) {
+            continue;
+        }
+        match listen(options, address) {
+            Ok((listener, address)) => {
+                port = address.port();
+                bound.push((listener, address));
+            }
+            Err(error) if is_missing_family(&error) => missing = Some(error),
+            Err(error) => return Err(error),
+        }
+    }
+    match missing {
+        Some(error) if bound.is_empty() => Err(error),
+        _ if bound.is_empty() => Err(io::Error::other("the host name resolves to no address")),
+        _ => Ok(bound),
+    }
+}
+
+fn is_missing_family(error: &io::Error) -> bool {
+    use rustix::io::Errno;
+    error.kind() == io::ErrorKind::AddrNotAvailable
+        || error.raw_os_error() == Some(Errno::AFNOSUPPORT.raw_os_error())
+}
+
+fn listen(options: &AcceptorOptions, address: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.set_nonblocking(true)?;
+    if address.is_ipv6() {
+        // `::` takes IPv4 clients too, as in Java, unless the acceptor has an IPv4 host of its own.
+        let other = |host: &String| host.contains('.') || host == "localhost";
+        socket.set_only_v6(options.hosts.iter().any(other))?;
+    }
+    // Accepted sockets inherit both.
+    if let Some(size) = options.send_buffer {
+        socket.set_send_buffer_size(size)?;
+    }
+    if let Some(size) = options.receive_buffer {
+        socket.set_recv_buffer_size(size)?;
+    }
+    socket.bind(&address.into())?;
+    socket.listen(i32::try_from(options.backlog).unwrap_or(i32::MAX))?;
+    let listener = TcpListener::from_std(socket.into())?;
+    let address = listener.local_addr()?;
+    Ok((listener, address))
+}

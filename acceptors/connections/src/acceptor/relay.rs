@@ -1,0 +1,391 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A passive broker's relay of Core connections to the active broker; [`hind_core::relay`] says why there is one.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use hind_core::codec::{Dialect, Frame};
+use hind_core::relay::{ActiveBroker, FirstRequest, RelayHandshake};
+use hind_logging::line::Line;
+use hind_model::time::Instant;
+use hind_model::topology::{Topology, host_and_port};
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::Acceptor;
+use super::descriptors::ClientPermit;
+use crate::acceptor::options::AcceptorOptions;
+use crate::connection::Protocol;
+use crate::socket::Socket;
+
+/// Connections that one acceptor relays at a time. Each holds two buffers of 8 KiB.
+const RELAYS_MAX: usize = 4096;
+/// How long a client may take to send its first request.
+const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long the active broker may take to accept a connection, or to answer a probe.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the result of a probe is reused.
+const PROBE_VALIDITY: Duration = Duration::from_millis(500);
+/// The longest answer to a probe, in bytes.
+const ANSWER_MAX: usize = 64 << 10;
+
+/// The relay state of one acceptor.
+#[derive(Debug)]
+pub(super) struct Relays {
+    /// The ports of the broker's acceptors that speak Core, in the order of the configuration.
+    core_ports: Arc<[u16]>,
+    permits: Semaphore,
+    /// The last probe and when it ended. Locked during a probe, so that concurrent clients share it.
+    probed: tokio::sync::Mutex<Option<(Instant, Option<ActiveBroker>)>>,
+    redirected: Mutex<RedirectedHosts>,
+}
+
+impl Relays {
+    pub fn new(core_ports: Arc<[u16]>) -> Self {
+        Self {
+            core_ports,
+            permits: Semaphore::new(RELAYS_MAX),
+            probed: tokio::sync::Mutex::default(),
+            redirected: Mutex::default(),
+        }
+    }
+
+    /// Records that a client of `host` is sent away. `true`: this host keeps coming back.
+    pub fn keeps_coming_back(&self, host: IpAddr, now: Instant) -> bool {
+        self.redirected.lock().visit(host, now)
+    }
+
+    /// The argument of [`Relays::new`] for a broker with these acceptors.
+    pub fn core_ports<'a>(all: impl Iterator<Item = &'a AcceptorOptions>) -> Arc<[u16]> {
+        let speaks_core =
+            |it: &&AcceptorOptions| it.protocols.iter().any(|it| it.protocol == Protocol::Core);
+        all.filter(speaks_core).map(|it| it.port).collect()
+    }
+
+    /// How far `port` is above the port of the acceptor behind the broker's own connector. If no acceptor has the
+    /// connector's port, it is taken to be mapped to the first one.
+    fn port_offset(&self, port: u16, own_connector: Option<&str>) -> i32 {
+        let announced = own_connector.and_then(host_and_port).map(|(_, port)| port);
+        let listening = announced.filter(|port| self.core_ports.contains(port));
+        let base = listening.or(self.core_ports.first().copied());
+        i32::from(port) - i32::from(base.unwrap_or(port))
+    }
+}
+
+/// The hosts whose clients were redirected or declined lately, with the first and the last time.
+///
+/// A client before 2.18 cannot follow a redirect, and reconnects to the same broker for ever. It shows its version only
+/// after it has been let in, so it is recognised by coming back.
+#[derive(Debug, Default)]
+struct RedirectedHosts(BTreeMap<IpAddr, (Instant, Instant)>);
+
+impl RedirectedHosts {
+    const HOSTS_MAX: usize = 4096;
+    /// The clients of one host reconnect within their retry interval of each other, 2 s by default.
+    const STUCK_AFTER: Duration = Duration::from_secs(3);
+    const FORGOTTEN_AFTER: Duration = Duration::from_secs(30);
+
+    /// Records a visit. `true`: this host keeps coming back.
+    fn visit(&mut self, host: IpAddr, now: Instant) -> bool {
+        let is_recent = |last: Instant| now.since(last) <= Self::FORGOTTEN_AFTER;
+        if self.0.len() >= Self::HOSTS_MAX {
+            self.0.retain(|_, (_, last)| is_recent(*last));
+        }
+        let known = self.0.get(&host).filter(|(_, last)| is_recent(*last));
+        let first = known.map_or(now, |(first, _)| *first);
+        if known.is_some() || self.0.len() < Self::HOSTS_MAX {
+            self.0.insert(host, (first, now));
+        }
+        now.since(first) >= Self::STUCK_AFTER
+    }
+}
+
+/// A connection to the active broker for one client.
+struct Upstream<'a> {
+    socket: Socket,
+    active: ActiveBroker,
+    _permits: (SemaphorePermit<'a>, ClientPermit),
+}
+
+impl Acceptor {
+    /// Relays a Core client until its connection ends. `false`: it is not relayed, and `read` holds all that it has sent.
+    pub(super) async fn relay(
+        &self,
+        (client, peer): (&mut Socket, SocketAddr),
+        read: &mut BytesMut,
+        topology: &Topology,
+        closing: &CancellationToken,
+    ) -> bool {
+        let connecting = async {
+            let request = timeout(FIRST_REQUEST_TIMEOUT, first_request(client, read)).await;
+            match self.needs_relay(request.ok()??, peer.ip(), topology) {
+                true => self.upstream(topology).await,
+                false => None,
+            }
+        };
+        let Some(Some(mut upstream)) = closing.run_until_cancelled(connecting).await else {
+            return false;
+        };
+        self.log_limited("relay", 1, || {
+            Line::server_info(format!(
+                "Acceptor {} relays the Core client {peer} to the active broker {}. The connection ends if this broker stops.",
+                self.options.name, upstream.active.address
+            ))
+        });
+        let sequence = (self.context.connection_id().0 << 2) % 1024;
+        let event = i64::try_from(self.context.clock.now().wall << 10 | sequence).unwrap_or(0);
+        let handshake = RelayHandshake::new(upstream.active, event);
+        tokio::select! {
+            // An error means that one side is gone; the other learns it from the closed connection.
+            _ = forward(handshake, std::mem::take(read), client, &mut upstream.socket) => {}
+            () = self.until_active_is_lost(topology) => {}
+            () = closing.cancelled() => {}
+        }
+        true
+    }
+
+    fn needs_relay(&self, request: FirstRequest, host: IpAddr, topology: &Topology) -> bool {
+        match request {
+            FirstRequest::Topology => true,
+            FirstRequest::FailoverCheck if topology.active.is_some() => {
+                let now = self.context.clock.monotonic();
+                self.relays.keeps_coming_back(host, now)
+            }
+            FirstRequest::FailoverCheck | FirstRequest::Other => false,
+        }
+    }
+
+    /// Whether TLS clients of a passive broker are best served by a failed handshake, which sends them to their next
+    /// address. Peers do not use this acceptor, and no connector says how to reach its counterpart.
+    pub(super) fn refuses_tls_while_passive(&self) -> bool {
+        let is_core = |it: &Protocol| matches!(it, Protocol::Core | Protocol::HornetQ);
+        self.options.tls.is_some()
+            && self.protocols.iter().any(is_core)
+            && !self.context.peers.dialer().has_tls()
+    }
+
+    async fn upstream(&self, topology: &Topology) -> Option<Upstream<'_>> {
+        // The active broker would take this broker's certificate for the client's, and would miss the PROXY header.
+        let changes_identity = self.options.tls.is_some() && self.login.reads_certificates();
+        if changes_identity || self.options.proxy_protocol {
+            return None;
+        }
+        let permits = (
+            self.relays.permits.try_acquire().ok()?,
+            ClientPermit::take()?,
+        );
+        let active = self.active_broker(topology).await?;
+        let socket = timeout(CONNECT_TIMEOUT, self.connect(&active.address)).await;
+        Some(Upstream {
+            socket: socket.ok()?.ok()?,
+            active,
+            _permits: permits,
+        })
+    }
+
+    /// Connects with TLS exactly if this acceptor has it.
+    async fn connect(&self, address: &str) -> io::Result<Socket> {
+        let dialer = self.context.peers.dialer();
+        if self.options.tls.is_none() {
+            let socket = dialer.resolver().connect(address).await?;
+            socket.set_nodelay(true)?;
+            return Ok(Socket::Plain(socket));
+        }
+        match dialer.connect(address).await? {
+            socket @ Socket::Tls(_) => Ok(socket),
+            _ => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
+    /// The counterpart of this acceptor at the peer, if the peer is active.
+    async fn active_broker(&self, topology: &Topology) -> Option<ActiveBroker> {
+        let clock = &self.context.clock;
+        let mut probed = self.relays.probed.lock().await;
+        if let Some((at, found)) = &*probed
+            && clock.monotonic().since(*at) < PROBE_VALIDITY
+        {
+            return found.clone();
+        }
+        let found = timeout(CONNECT_TIMEOUT, self.locate(topology)).await;
+        let found = found.ok().flatten();
+        *probed = Some((clock.monotonic(), found.clone()));
+        found
+    }
+
+    async fn locate(&self, topology: &Topology) -> Option<ActiveBroker> {
+        let address = topology.failover_candidate()?;
+        let socket = self.context.peers.dialer().connect(address).await.ok()?;
+        let mut active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
+        if topology.active.is_some() {
+            // The peer may have another backup than this broker.
+            active.backup.clone_from(&topology.backup);
+        }
+        let own = active.backup.as_deref();
+        let offset = self.relays.port_offset(self.options.port, own);
+        if offset == 0 {
+            return Some(active);
+        }
+        // The port is inferred, so it gets no client's credentials before it has answered for the same node.
+        let active = active.with_port_offset(offset)?;
+        let dialect = match self.protocols.contains(&Protocol::Core) {
+            true => Dialect::Artemis,
+            false => Dialect::HornetQ,
+        };
+        let socket = self.connect(&active.address).await.ok()?;
+        probe(socket, dialect, &topology.node_id).await?;
+        Some(active)
+    }
+
+    /// Ends when this broker serves, or when the peer answers neither heartbeats nor a probe. A client would notice a
+    /// silent relay only after its connection TTL.
+    async fn until_active_is_lost(&self, topology: &Topology) {
+        const PERIOD: Duration = Duration::from_secs(1);
+        let watching = async {
+            loop {
+                tokio::time::sleep(PERIOD).await;
+                let (now, confirmed) = (
+                    self.context.clock.monotonic(),
+                    self.context.turn.served_elsewhere(),
+                );
+                let is_confirmed =
+                    confirmed.is_some_and(|confirmed| now <= confirmed.after(2 * PERIOD));
+                if !is_confirmed && Box::pin(self.active_broker(topology)).await.is_none() {
+                    return;
+                }
+            }
+        };
+        let mut serves = self.context.serves.subscribe();
+        tokio::select! {
+            () = watching => {}
+            _ = serves.wait_for(|serves| *serves) => {}
+        }
+    }
+}
+
+async fn first_request(client: &mut Socket, read: &mut BytesMut) -> Option<FirstRequest> {
+    loop {
+        if let Some(request) = FirstRequest::of(read) {
+            return Some(request);
+        }
+        client.read_buf(read).await.ok().filter(|it| *it > 0)?;
+    }
+}
+
+/// The broker behind `socket`, if it is the active one of this node.
+async fn probe(mut socket: Socket, dialect: Dialect, node_id: &str) -> Option<ActiveBroker> {
+    send(&mut socket, &mut ActiveBroker::probe(dialect))
+        .await
+        .ok()?;
+    let mut read = BytesMut::new();
+    loop {
+        if let Some(frame) = Frame::take(&mut read, ANSWER_MAX).ok()? {
+            return ActiveBroker::from_answer(&frame).filter(|it| *it.node_id == *node_id);
+        }
+        socket.read_buf(&mut read).await.ok().filter(|it| *it > 0)?;
+    }
+}
+
+/// Copies both directions until one side closes.
+async fn forward(
+    mut handshake: RelayHandshake,
+    mut from_client: BytesMut,
+    client: &mut Socket,
+    active: &mut Socket,
+) -> io::Result<()> {
+    let mut from_active = BytesMut::new();
+    loop {
+        let forwarded = handshake.receive_from_active(&mut from_active);
+        let is_over = forwarded.and_then(|()| handshake.receive_from_client(&mut from_client));
+        let is_over = is_over.map_err(|error| io::Error::other(error.to_string()))?;
+        send(client, &mut handshake.to_client).await?;
+        send(active, &mut handshake.to_active).await?;
+        if is_over {
+            break;
+        }
+        // Pings are forwarded, so they do not add up in the login budget.
+        if let Some(account) = client.account().filter(|_| from_client.is_empty()) {
+            account.clear();
+        }
+        let read = tokio::select! {
+            read = client.read_buf(&mut from_client) => read?,
+            read = active.read_buf(&mut from_active) => read?,
+        };
+        if read == 0 {
+            return Ok(());
+        }
+    }
+    // The buffers are fixed from here on, and the active broker applies its own login budget.
+    client.exempt();
+    send(client, &mut from_active).await?;
+    send(active, &mut from_client).await?;
+    let (mut client_in, mut client_out) = tokio::io::split(client);
+    let (mut active_in, mut active_out) = tokio::io::split(active);
+    let upward = async {
+        // The active broker closes in turn, after it has read everything.
+        let _ = tokio::io::copy(&mut client_in, &mut active_out).await;
+        let _ = active_out.shutdown().await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        never = upward => never,
+        copied = tokio::io::copy(&mut active_in, &mut client_out) => copied.map(drop),
+    }
+}
+
+/// Writes all of `bytes` and frees their memory.
+async fn send(socket: &mut Socket, bytes: &mut BytesMut) -> io::Result<()> {
+    socket.write_all(&std::mem::take(bytes)).await?;
+    socket.flush().await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_counterpart_of_an_acceptor_is_as_far_from_the_connector_on_both_brokers() {
+        let relays = Relays::new([61617, 61616].into());
+        for (port, connector, offset) in [
+            (61616, Some("b:61616"), 0),
+            (61617, Some("b:61616"), 1),
+            (5445, Some("b:61616"), 5445 - 61616),
+            (61617, Some("mapped:30000"), 0),
+            (61617, None, 0),
+        ] {
+            assert_eq!(relays.port_offset(port, connector), offset, "{port}");
+        }
+    }
+
+    #[test]
+    fn a_host_counts_as_stuck_only_while_it_keeps_coming_back() {
+        let mut redirected = RedirectedHosts::default();
+        for (host, second, is_stuck) in [
+            (1, 0, false),
+            (1, 2, false),
+            (2, 3, false),
+            (1, 4, true),
+            (1, 34, true),
+            (1, 65, false),
+        ] {
+            let now = Instant::from_nanos(second * 1_000_000_000);
+            let host = IpAddr::from([10, 0, 0, host]);
+            assert_eq!(redirected.visit(host, now), is_stuck, "{host}, {second}");
+        }
+    }
+
+    #[test]
+    fn the_list_of_hosts_is_bounded() {
+        let mut redirected = RedirectedHosts::default();
+        for host in 0..5_000_u32 {
+            redirected.visit(IpAddr::from(host.to_be_bytes()), Instant::from_nanos(0));
+        }
+        assert_eq!(redirected.0.len(), RedirectedHosts::HOSTS_MAX);
+    }
+}

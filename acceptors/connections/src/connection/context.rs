@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The state that all connections of a broker share.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use hind_logging::quota::Quota;
+use hind_model::id::ConnectionId;
+use hind_system::clock::Clock;
+use tokio::sync::watch;
+
+use crate::connection::reattach::Names;
+use crate::login::LoginChecker;
+use crate::peer::Peers;
+use crate::runtime::backlog::Backlog;
+use crate::runtime::turn::Turn;
+use crate::socket::login_budget::LoginBudget;
+use crate::vote_server::VoteServer;
+
+/// The services and state that all connections of a broker share.
+#[derive(Debug)]
+pub struct SharedContext {
+    /// The clock.
+    pub clock: Clock,
+    /// Submits inputs to the node.
+    pub turn: Arc<Turn>,
+    /// The replication links.
+    pub peers: Arc<Peers>,
+    /// The vote server, if this broker votes on other pairs.
+    #[doc(hidden)]
+    pub vote_server: OnceLock<Arc<VoteServer>>,
+    /// Whether clients are served here.
+    pub serves: watch::Sender<bool>,
+    /// Whether sockets may be read.
+    pub backlog: Arc<Backlog>,
+    /// Checks logins, unless an acceptor has its own security domain.
+    pub login: Arc<LoginChecker>,
+    /// Held while the files of the instance are reloaded or changed, so that the node gets the results in order.
+    #[doc(hidden)]
+    pub files: tokio::sync::Mutex<()>,
+    /// The memory of connections that have not logged in.
+    #[doc(hidden)]
+    pub login_budget: Arc<LoginBudget>,
+    /// The rate limit for log lines that clients can cause.
+    pub quota: Quota,
+    /// The node id. It is set before any acceptor opens.
+    pub node_id: OnceLock<Arc<str>>,
+    /// The protocol machines that clients can reattach to.
+    pub names: Names,
+    /// The next connection's number.
+    pub next_connection: AtomicU64,
+}
+
+impl SharedContext {
+    /// A new, unique connection id.
+    pub fn connection_id(&self) -> ConnectionId {
+        ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))
+    }
+}

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Outgoing connections to other brokers and witnesses, with TLS if their connector has it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use hind_logging::catalogue::security;
+use hind_model::topology::host_and_port;
+use hind_tls::{Client, Options};
+use parking_lot::Mutex;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use crate::connector::resolver::Resolver;
+use crate::socket::Socket;
+
+/// Opens connections as the broker's connectors specify. The default has no connectors, and uses plain TCP.
+#[derive(Clone, Debug, Default)]
+pub struct Dialer(Arc<Connectors>);
+
+/// A connector's parameters other than host and port.
+type Parameters = [(String, String)];
+
+/// The most sets of parameters whose TLS client is remembered.
+const PARAMETER_SETS_MAX: usize = 256;
+
+#[derive(Debug, Default)]
+struct Connectors {
+    /// The TLS client of each connector, by address (`host:port`); `None` for plain TCP.
+    named: BTreeMap<String, Option<Client>>,
+    /// The TLS client of the broker's own connector, used for addresses that no connector names.
+    own: Option<Client>,
+    /// The TLS client for each set of parameters that has been used, so that it also applies to the backup of a bridge's
+    /// target. Passwords in parameters may be masked, and only the configuration can read those.
+    by_parameters: Mutex<BTreeMap<Vec<(String, String)>, Client>>,
+    /// Where the key stores of a connector that was added after the start are looked for.
+    folder: Mutex<PathBuf>,
+    /// The addresses whose failed handshake has been logged.
+    refused: Mutex<BTreeSet<String>>,
+    resolver: Resolver,
+}
+
+impl Dialer {
+    /// A dialer for the connectors in `named`, by address. `own` applies to all other addresses, such as discovered ones.
+    pub fn new(named: BTreeMap<String, Option<Client>>, own: Option<Client>) -> Self {
+        Self::with_resolver(named, own, Resolver::default())
+    }
+
+    #[doc(hidden)]
+    pub fn with_resolver(
+        named: BTreeMap<String, Option<Client>>,
+        own: Option<Client>,
+        resolver: Resolver,
+    ) -> Self {
+        Self(Arc::new(Connectors {
+            named,
+            own,
+            resolver,
+            ..Connectors::default()
+        }))
+    }
+
+    /// Sets the folder of broker.xml.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn in_folder(self, folder: &Path) -> Self {
+        *self.0.folder.lock() = folder.to_owned();
+        self
+    }
+
+    /// Whether any connector has TLS.
+    #[doc(hidden)]
+    pub fn has_tls(&self) -> bool {
+        self.0.own.is_some() || self.0.named.values().any(Option::is_some)
+    }
+
+    /// The cache of host names. A caller with a time limit resolves an address before the limit begins.
+    #[doc(hidden)]
+    pub fn resolver(&self) -> &Resolver {
+        &self.0.resolver
+    }
+
+    /// Connects to `address` (`host:port`), trying each address of the host, and completes the TLS handshake if there is one.
+    ///
+    /// # Errors
+    /// The name does not resolve, no address accepts, or the handshake fails. A failed handshake is logged once for each address.
+    pub async fn connect(&self, address: &str) -> io::Result<Socket> {
+        let client = self.0.named.get(address).unwrap_or(&self.0.own);
+        let socket = self.0.resolver.connect(address).await?;
+        self.secure(socket, address, client.as_ref()).await
+    }
+
+    /// Connects to a broker of the cluster. Unless its connector is configured, it is taken to have TLS if this broker's own
+    /// connector or `parameters` have.
+    pub(crate) async fn connect_member(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+    ) -> io::Result<Socket> {
+        match self.0.named.contains_key(address) || self.0.own.is_some() {
+            true => self.connect(address).await,
+            false => self.connect_with(address, parameters).await,
+        }
+    }
+
+    /// Connects with TLS exactly if `parameters` enable it.
+    pub(crate) async fn connect_with(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+    ) -> io::Result<Socket> {
+        let enabled = parameters.iter().rfind(|(name, _)| name == "sslEnabled");
+        let client = match enabled.is_some_and(|(_, value)| value == "true") {
+            true => Some(self.client(address, parameters).await?),
+            false => None,
+        };
+        let socket = self.0.resolver.connect(address).await?;
+        self.secure(socket, address, client.as_ref()).await
+    }
+
+    /// The TLS client for these parameters, which are those of the connector for `address` if there is one.
+    async fn client(&self, address: &str, parameters: &Parameters) -> io::Result<Client> {
+        if let Some(client) = self.0.by_parameters.lock().get(parameters) {
+            return Ok(client.clone());
+        }
+        let client = match self.0.named.get(address) {
+            Some(Some(client)) => client.clone(),
+            _ => {
+                let (parameters, folder) = (parameters.to_vec(), self.0.folder.lock().clone());
+                tokio::task::spawn_blocking(move || open(&parameters, &folder)).await??
+            }
+        };
+        let mut known = self.0.by_parameters.lock();
+        if known.len() < PARAMETER_SETS_MAX {
+            known.insert(parameters.to_vec(), client.clone());
+        }
+        Ok(client)
+    }
+
+    async fn secure(
+        &self,
+        socket: TcpStream,
+        address: &str,
+        client: Option<&Client>,
+    ) -> io::Result<Socket> {
+        socket.set_nodelay(true)?;
+        let Some(client) = client else {
+            return Ok(Socket::Plain(socket));
+        };
+        let host = host_and_port(address).map_or(address, |(host, _)| host);
+        let name = client.server_name(host).map_err(io::Error::other)?;
+        let connected = TlsConnector::from(client.config())
+            .connect(name, socket)
+            .await;
+        let mut refused = self.0.refused.lock();
+        match connected {
+            Ok(stream) => {
+                refused.remove(address);
+                Ok(Socket::Tls(Box::new(stream.into())))
+            }
+            Err(error) => {
+                let is_about_tls = error.kind() == io::ErrorKind::InvalidData;
+                if is_about_tls && refused.insert(address.to_owned()) {
+                    security::CONNECTOR_HANDSHAKE_FAILED.log(format!(
+                        "TLS handshake with {address} failed: {error}. It is unreachable until the certificates and trust \
+                         stores of both sides match."
+                    ));
+                }
+                Err(error)
+            }
+        }
+    }
+}
+
+fn open(parameters: &Parameters, folder: &Path) -> io::Result<Client> {
+    let pairs = parameters.iter().map(|(name, value)| (&**name, &**value));
+    let options = Options::connector().parse(pairs);
+    let options = options
+        .map_err(|bad| io::Error::other(format!("invalid connector parameter {}", bad.key)))?;
+    Client::open(&options, folder).map_err(|error| io::Error::other(error.to_string()))
+}

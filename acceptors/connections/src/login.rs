@@ -1,0 +1,432 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Checks logins outside the turn, because password hashes are slow by design.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
+use hind_model::protocol::Login;
+use hind_model::security::exchange::{End, Method};
+use hind_model::security::user::{Credentials, Identity};
+use hind_tls::Certificate;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use tokio::sync::Semaphore;
+
+use crate::runtime::mailbox::Mailbox;
+use crate::session_permits::SessionPermits;
+
+#[doc(hidden)]
+pub use crate::compat::login::*;
+
+/// The options of a [`LoginChecker`].
+#[derive(Clone)]
+pub struct LoginOptions {
+    /// The login modules.
+    pub authenticator: Arc<dyn Authenticator>,
+    /// `authentication-cache-size`: the number of successful logins that are cached; 0 for none.
+    pub cache_size: usize,
+    /// `security-invalidation-interval`: how long a login stays cached.
+    pub cache_for: Duration,
+    /// How long the answer to a wrong password is held back.
+    pub failure_delay: Duration,
+    /// Checks that may run at once.
+    pub concurrency: usize,
+    /// The users' `max-sessions` limits.
+    pub seats: Arc<SessionPermits>,
+}
+
+impl LoginOptions {
+    /// Artemis's defaults.
+    pub fn new(authenticator: Arc<dyn Authenticator>) -> Self {
+        Self {
+            authenticator,
+            cache_size: 1000,
+            cache_for: Duration::from_secs(10),
+            failure_delay: Duration::from_millis(300),
+            concurrency: 4,
+            seats: Arc::default(),
+        }
+    }
+}
+
+impl fmt::Debug for LoginOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LoginOptions")
+            .field("cache_size", &self.cache_size)
+            .field("cache_for", &self.cache_for)
+            .finish_non_exhaustive()
+    }
+}
+
+/// A login attempt: the client's credentials and TLS certificate.
+#[derive(Clone, Default, Debug)]
+pub struct Applicant {
+    /// Name and password.
+    pub credentials: Credentials,
+    /// The client's certificate, verified in the TLS handshake.
+    pub certificate: Option<Arc<Certificate>>,
+}
+
+/// The login modules.
+pub trait Authenticator: Send + Sync {
+    /// Authenticates a client. It is called on a thread that may block.
+    ///
+    /// # Errors
+    /// No login module accepts the client.
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected>;
+
+    /// The challenge-response mechanisms, such as SCRAM.
+    fn methods(&self) -> Vec<Arc<dyn Method>> {
+        Vec::new()
+    }
+
+    /// Whether a client's certificate can determine its identity.
+    fn reads_certificates(&self) -> bool {
+        true
+    }
+
+    /// Increases when users or roles change, which invalidates cached logins.
+    fn generation(&self) -> u64 {
+        0
+    }
+
+    /// The files of users and roles that are in force, after a reload of those that have changed.
+    fn user_files(&self) -> Vec<UserFile> {
+        Vec::new()
+    }
+}
+
+/// A file of users or roles that an [`Authenticator`] has loaded.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct UserFile {
+    /// Its name, without a directory.
+    pub name: String,
+    /// The Adler-32 of its entries.
+    pub checksum: u32,
+    /// When it was loaded, in ms since 1970.
+    pub loaded: u128,
+}
+
+/// The error for a client that no login module accepts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Rejected;
+
+/// Runs an [`Authenticator`] for a bounded number of logins at a time. It caches successful logins, and delays the response to
+/// failed ones.
+pub struct LoginChecker {
+    options: LoginOptions,
+    methods: Arc<[Arc<dyn Method>]>,
+    slots: Semaphore,
+    cache: Mutex<LoginCache>,
+}
+
+impl fmt::Debug for LoginChecker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LoginChecker")
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}
+
+impl LoginChecker {
+    /// A checker with an empty cache.
+    pub fn new(options: LoginOptions) -> Self {
+        Self {
+            slots: Semaphore::new(options.concurrency.max(1)),
+            cache: Mutex::new(LoginCache::default()),
+            methods: options.authenticator.methods().into(),
+            options,
+        }
+    }
+
+    /// The challenge-response mechanisms, such as SCRAM.
+    pub fn methods(&self) -> Arc<[Arc<dyn Method>]> {
+        Arc::clone(&self.methods)
+    }
+
+    /// See [`Authenticator::reads_certificates`].
+    #[doc(hidden)]
+    pub fn reads_certificates(&self) -> bool {
+        self.options.authenticator.reads_certificates()
+    }
+
+    /// See [`Authenticator::user_files`].
+    #[doc(hidden)]
+    pub fn user_files(&self) -> Vec<UserFile> {
+        self.options.authenticator.user_files()
+    }
+
+    /// The number of cached logins that are not too old.
+    #[doc(hidden)]
+    pub fn cached_logins(&self) -> usize {
+        let (cache, now) = (self.cache.lock(), Instant::now());
+        let ages = cache.logins.values().map(|it| now.duration_since(it.since));
+        ages.filter(|age| *age < self.options.cache_for).count()
+    }
+
+    /// Forgets all cached logins.
+    #[doc(hidden)]
+    pub fn clear_cache(&self) {
+        *self.cache.lock() = LoginCache::default();
+    }
+
+    /// Checks a login, and posts the result to `mailbox` with the login's ticket. If it fails, `rejected` is called with the
+    /// user name.
+    pub fn check(
+        self: &Arc<Self>,
+        login: Login,
+        certificate: Option<Arc<Certificate>>,
+        mailbox: Arc<Mailbox>,
+        rejected: impl FnOnce(Option<String>) + Send + 'static,
+    ) {
+        let applicant = Applicant {
+            credentials: login.credentials,
+            certificate,
+        };
+        let (ticket, takes_over) = (login.ticket, login.takes_over);
+        let is_refuted = match login.exchanged {
+            Some(End::Refuted) => true,
+            Some(End::ByCertificate) => applicant.certificate.is_none(),
+            Some(End::Proven(_)) | None => false,
+        };
+        let proven = match login.exchanged {
+            Some(End::Proven(identity)) => Some(identity),
+            _ if is_refuted => None,
+            _ => self.cached(&applicant),
+        };
+        if let Some(identity) = proven {
+            answer(&mailbox, self.admit(ticket, identity, takes_over));
+            return;
+        }
+        let (checker, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
+        drop(mailbox);
+        tokio::spawn(async move {
+            let user = applicant.credentials.user.clone();
+            let certificate = applicant.certificate.clone();
+            let found = match is_refuted {
+                true => Some(Err(Rejected)),
+                false => checker.authenticate(applicant, &connection).await,
+            };
+            let Some(found) = found else { return };
+            let event = match found {
+                Ok(identity) => checker.admit(ticket, identity, takes_over),
+                Err(Rejected) => {
+                    rejected(user.clone());
+                    tokio::time::sleep(checker.options.failure_delay).await;
+                    let subject = certificate.map(|it| it.subject().to_owned());
+                    let refusal = Refusal::NotAuthenticated { user, subject };
+                    Event::Refused(Some(ticket), refusal)
+                }
+            };
+            if let Some(mailbox) = connection.upgrade() {
+                answer(&mailbox, event);
+            }
+        });
+    }
+
+    /// Applies the session limit to an authenticated user.
+    fn admit(&self, ticket: Ticket, identity: Identity, takes_over: Option<Arc<str>>) -> Event {
+        match self.options.seats.take(identity, takes_over) {
+            Ok(identity) => Event::LoggedIn(ticket, identity),
+            Err(refusal) => Event::Refused(Some(ticket), refusal),
+        }
+    }
+
+    /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
+    /// leave grow the queue without limit.
+    async fn authenticate(
+        self: &Arc<Self>,
+        applicant: Applicant,
+        connection: &Weak<Mailbox>,
+    ) -> Option<Result<Identity, Rejected>> {
+        // The semaphore is never closed.
+        let _slot = self.slots.acquire().await.ok()?;
+        connection.upgrade()?;
+        Some(self.ask_modules(applicant).await)
+    }
+
+    /// Authenticates a client of the web server, which holds no session permit. The caller delays a refusal by
+    /// [`Self::failure_delay`].
+    #[doc(hidden)]
+    pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Option<Identity> {
+        if let Some(identity) = self.cached(&applicant) {
+            return Some(identity);
+        }
+        let _slot = self.slots.acquire().await.ok()?;
+        self.ask_modules(applicant).await.ok()
+    }
+
+    #[doc(hidden)]
+    pub fn failure_delay(&self) -> Duration {
+        self.options.failure_delay
+    }
+
+    async fn ask_modules(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Rejected> {
+        let checker = Arc::clone(self);
+        let asked = tokio::task::spawn_blocking(move || {
+            let authenticator = &checker.options.authenticator;
+            let generation = authenticator.generation();
+            let identity = authenticator.check(&applicant)?;
+            checker.add_to_cache(&applicant, &identity, generation);
+            Ok(identity)
+        });
+        // A panic in a login module rejects the login.
+        asked.await.unwrap_or(Err(Rejected))
+    }
+
+    fn cached(&self, applicant: &Applicant) -> Option<Identity> {
+        if self.options.cache_size == 0 {
+            return None;
+        }
+        let generation = self.options.authenticator.generation();
+        self.cache
+            .lock()
+            .get(applicant, generation, self.options.cache_for)
+    }
+
+    fn add_to_cache(&self, applicant: &Applicant, identity: &Identity, generation: u64) {
+        if self.options.cache_size > 0 {
+            let mut cache = self.cache.lock();
+            cache.put(
+                applicant,
+                identity.clone(),
+                generation,
+                self.options.cache_size,
+            );
+        }
+    }
+}
+
+fn answer(mailbox: &Mailbox, event: Event) {
+    if let Some(sleeper) = mailbox.put([event]) {
+        sleeper.wake();
+    }
+}
+
+/// The cache of successful logins, evicted oldest first. Passwords are kept only as a hash under two keys of this process.
+#[derive(Debug, Default)]
+struct LoginCache {
+    keys: (RandomState, RandomState),
+    logins: FxHashMap<Fingerprint, CachedLogin>,
+    order: VecDeque<Fingerprint>,
+}
+
+type Fingerprint = (u64, u64);
+
+#[derive(Debug)]
+struct CachedLogin {
+    identity: Identity,
+    generation: u64,
+    since: Instant,
+}
+
+impl LoginCache {
+    fn fingerprint(&self, applicant: &Applicant) -> Fingerprint {
+        let credentials = &applicant.credentials;
+        let both = (
+            &credentials.user,
+            &credentials.password,
+            &applicant.certificate,
+        );
+        (self.keys.0.hash_one(both), self.keys.1.hash_one(both))
+    }
+
+    fn get(&self, applicant: &Applicant, generation: u64, age: Duration) -> Option<Identity> {
+        let found = self.logins.get(&self.fingerprint(applicant))?;
+        (found.generation == generation && found.since.elapsed() < age)
+            .then(|| found.identity.clone())
+    }
+
+    fn put(&mut self, applicant: &Applicant, identity: Identity, generation: u64, capacity: usize) {
+        let fingerprint = self.fingerprint(applicant);
+        let cached = CachedLogin {
+            identity,
+            generation,
+            since: Instant::now(),
+        };
+        if self.logins.insert(fingerprint, cached).is_none() {
+            self.order.push_back(fingerprint);
+        }
+        while self.order.len() > capacity {
+            if let Some(oldest) = self.order.pop_front() {
+                self.logins.remove(&oldest);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn applicant(user: &str, password: &str) -> Applicant {
+        let credentials = Credentials {
+            user: Some(user.to_owned()),
+            password: Some(password.to_owned()),
+        };
+        Applicant {
+            credentials,
+            certificate: None,
+        }
+    }
+
+    /// Rejects every login, and records the user.
+    #[derive(Default)]
+    struct Recording(Mutex<Vec<String>>);
+
+    impl Authenticator for Recording {
+        fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+            self.0.lock().extend(applicant.credentials.user.clone());
+            Err(Rejected)
+        }
+    }
+
+    #[tokio::test]
+    async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
+        let recording = Arc::new(Recording::default());
+        let options = LoginOptions::new(Arc::<Recording>::clone(&recording));
+        let checker = Arc::new(LoginChecker::new(options));
+        let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
+        let open = Arc::new(Mailbox::default());
+        for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {
+            let login = Login {
+                credentials: applicant(user, "secret").credentials,
+                exchanged: None,
+                takes_over: None,
+                ticket: Ticket(0),
+            };
+            let rejections = rejections.clone();
+            checker.check(login, None, mailbox, move |user| {
+                drop(rejections.send(user))
+            });
+        }
+        drop(rejections);
+        while rejected.recv().await.is_some() {}
+        assert_eq!(*recording.0.lock(), ["ann"]);
+    }
+
+    #[test]
+    fn a_cached_login_ends_by_eviction_a_new_generation_or_age() {
+        let age = Duration::from_secs(60);
+        let mut cache = LoginCache::default();
+        for user in ["a", "b", "c"] {
+            cache.put(&applicant(user, "secret"), Identity::default(), 1, 2);
+        }
+        let is_cached = |cache: &LoginCache, user, generation, age| {
+            cache
+                .get(&applicant(user, "secret"), generation, age)
+                .is_some()
+        };
+        assert!(!is_cached(&cache, "a", 1, age), "the oldest is evicted");
+        assert!(is_cached(&cache, "b", 1, age) && is_cached(&cache, "c", 1, age));
+        assert!(!is_cached(&cache, "c", 2, age), "the users have changed");
+        assert!(!is_cached(&cache, "c", 1, Duration::ZERO), "it is too old");
+        let wrong = applicant("c", "guess");
+        assert!(cache.get(&wrong, 1, age).is_none());
+    }
+}

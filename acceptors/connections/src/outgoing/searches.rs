@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Watches the discovery groups that the node asks for, and reports their addresses to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_ha::cluster::{DiscoveryGroup, DnsGroup};
+use hind_ha::input::Input;
+use hind_ha::members::Search;
+use parking_lot::Mutex;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio_util::sync::CancellationToken;
+
+use crate::connection::SharedContext;
+use crate::peer::discovery;
+
+/// The most addresses of one group.
+const ADDRESSES_MAX: usize = 1_000;
+/// The shortest interval at which a group is looked at.
+const PERIOD_MIN: Duration = Duration::from_millis(100);
+
+/// The discovery groups that are being watched.
+#[derive(Debug, Default)]
+pub struct Searches(Vec<(Search, Arc<Found>)>);
+
+impl Searches {
+    /// Ends the searches that are no longer listed, and then starts the new ones, which may have the same names.
+    pub fn replace(&mut self, searches: Vec<Search>, context: &Arc<SharedContext>) {
+        for (_, found) in self.0.extract_if(.., |it| !searches.contains(&it.0)) {
+            found.ended.cancel();
+            found.retain(|_, _| false);
+        }
+        for search in searches {
+            if self.0.iter().all(|(running, _)| *running != search) {
+                let found = Arc::new(Found::new(&search, context));
+                tokio::spawn(run(search.clone(), Arc::clone(&found)));
+                self.0.push((search, found));
+            }
+        }
+    }
+}
+
+async fn run(search: Search, found: Arc<Found>) {
+    let ended = &found.ended;
+    match &search {
+        Search::Udp(group) => ended.run_until_cancelled(listen(group, &found)).await,
+        Search::Dns { group, .. } => ended.run_until_cancelled(resolve(group, &found)).await,
+    };
+}
+
+/// The addresses of one group. Each change is reported to the node.
+#[derive(Debug)]
+struct Found {
+    group: Arc<str>,
+    finds_peer: bool,
+    context: Arc<SharedContext>,
+    last_seen: Mutex<BTreeMap<Arc<str>, Instant>>,
+    ended: CancellationToken,
+}
+
+impl Found {
+    fn new(search: &Search, context: &Arc<SharedContext>) -> Self {
+        let (name, finds_peer) = match search {
+            Search::Udp(group) => (&group.name, false),
+            Search::Dns { group, finds_peer } => (&group.name, *finds_peer),
+        };
+        Self {
+            group: name.as_str().into(),
+            finds_peer,
+            context: Arc::clone(context),
+            last_seen: Mutex::default(),
+            ended: CancellationToken::new(),
+        }
+    }
+
+    fn add(&self, address: &str) {
+        let mut last_seen = self.last_seen.lock();
+        if let Some(seen) = last_seen.get_mut(address) {
+            *seen = Instant::now();
+        } else if last_seen.len() < ADDRESSES_MAX && !self.ended.is_cancelled() {
+            last_seen.insert(address.into(), Instant::now());
+            self.report(address.into(), true);
+        }
+    }
+
+    fn retain(&self, is_there: impl Fn(&str, Instant) -> bool) {
+        self.last_seen.lock().retain(|address, seen| {
+            let is_there = is_there(address, *seen);
+            if !is_there {
+                self.report(Arc::clone(address), false);
+            }
+            is_there
+        });
+    }
+
+    fn report(&self, address: Arc<str>, is_there: bool) {
+        if self.finds_peer {
+            self.context.peers.resolved(&address, is_there);
+        }
+        let input = Input::Discovered(Arc::clone(&self.group), address, is_there);
+        self.context.turn.submit(input);
+    }
+}
+
+/// Collects broadcasts, and drops a broker that has been silent for `refresh-timeout`.
+async fn listen(group: &DiscoveryGroup, found: &Found) {
+    let own_name = found.context.peers.broadcast_name().to_owned();
+    let listening = discovery::listen(group.clone(), own_name, |_, address| found.add(&address));
+    let expiring = async {
+        loop {
+            sleep(PERIOD_MIN.max(group.refresh_timeout / 4)).await;
+            found.retain(|_, seen| seen.elapsed() <= group.refresh_timeout);
+        }
+    };
+    tokio::select! {
+        () = listening => {}
+        () = expiring => {}
+    }
+}
+
+/// Resolves the group's names periodically. A name whose lookup fails or hangs keeps its last addresses.
+async fn resolve(group: &DnsGroup, found: &Found) {
+    let resolver = found.context.peers.dialer().resolver();
+    let mut latest = vec![BTreeSet::new(); group.hosts.len()];
+    loop {
+        let next = Instant::now() + PERIOD_MIN.max(group.refresh_period);
+        let mut lookups = JoinSet::new();
+        for (index, (host, port)) in group.hosts.iter().enumerate() {
+            let (resolver, name) = (resolver.clone(), hind_model::topology::address(host, *port));
+            lookups.spawn(async move { (index, resolver.resolve_all(&name).await) });
+        }
+        while let Ok(Some(lookup)) = timeout_at(next, lookups.join_next()).await {
+            if let Ok((index, Ok(addresses))) = lookup {
+                latest[index] = addresses.iter().map(ToString::to_string).collect();
+                latest[index].iter().for_each(|address| found.add(address));
+                found.retain(|address, _| latest.iter().any(|it| it.contains(address)));
+            }
+        }
+        sleep_until(next).await;
+    }
+}

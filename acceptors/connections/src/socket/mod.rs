@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The byte streams of connections: TCP, in the clear or under TLS.
+
+pub mod login_budget;
+pub(crate) mod low_water;
+pub mod outbox;
+#[doc(hidden)]
+pub mod tls;
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use hind_tls::Certificate;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsStream, server};
+
+use crate::socket::login_budget::{Account, Metered};
+
+/// A TCP connection, with or without TLS.
+#[derive(Debug)]
+pub enum Socket {
+    /// Plain TCP.
+    Plain(TcpStream),
+    /// TLS, after its handshake.
+    Tls(Box<TlsStream<TcpStream>>),
+    /// As [`Socket::Plain`], accepted by an acceptor.
+    Accepted(Metered),
+    /// As [`Socket::Tls`], accepted by an acceptor.
+    AcceptedTls(Box<server::TlsStream<Metered>>),
+}
+
+/// Evaluates `$call` with the stream of whichever variant.
+macro_rules! with_stream {
+    ($socket:expr, $stream:ident => $call:expr) => {
+        match $socket {
+            Socket::Plain($stream) => $call,
+            Socket::Tls($stream) => $call,
+            Socket::Accepted($stream) => $call,
+            Socket::AcceptedTls($stream) => $call,
+        }
+    };
+}
+
+impl Socket {
+    /// The underlying TCP connection.
+    pub fn tcp(&self) -> &TcpStream {
+        match self {
+            Self::Plain(socket) => socket,
+            Self::Tls(socket) => socket.get_ref().0,
+            Self::Accepted(socket) => socket.tcp(),
+            Self::AcceptedTls(socket) => socket.get_ref().0.tcp(),
+        }
+    }
+
+    /// The remote address, for the log.
+    pub(crate) fn remote(&self) -> String {
+        let address = self.tcp().peer_addr();
+        address.map_or_else(|_| "an unknown address".to_owned(), |it| it.to_string())
+    }
+
+    /// The certificate that the peer has presented, if any.
+    pub fn certificate(&self) -> Option<Certificate> {
+        let chain = match self {
+            Self::Plain(_) | Self::Accepted(_) => None,
+            Self::Tls(socket) => socket.get_ref().1.peer_certificates(),
+            Self::AcceptedTls(socket) => socket.get_ref().1.peer_certificates(),
+        };
+        Certificate::read(chain?.first()?)
+    }
+
+    /// Waits until there is something to read without holding a buffer for it. Under TLS there is one anyway.
+    ///
+    /// # Errors
+    /// The other side is gone.
+    pub async fn readable(&self) -> io::Result<()> {
+        match self {
+            Self::Plain(_) | Self::Accepted(_) => self.tcp().readable().await,
+            Self::Tls(_) | Self::AcceptedTls(_) => Ok(()),
+        }
+    }
+
+    /// The account in the login budget, while the budget applies to this connection.
+    pub(crate) fn account(&self) -> Option<&Arc<Account>> {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => None,
+            Self::Accepted(socket) => socket.account(),
+            Self::AcceptedTls(socket) => socket.get_ref().0.account(),
+        }
+    }
+
+    /// Takes the connection out of the login budget.
+    pub(crate) fn exempt(&mut self) {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => {}
+            Self::Accepted(socket) => socket.exempt(),
+            Self::AcceptedTls(socket) => socket.get_mut().0.exempt(),
+        }
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match with_stream!(self.get_mut(), stream => Pin::new(stream).poll_read(cx, buffer)) {
+            // Many clients close without a TLS `close_notify`. No protocol here takes the end of the stream for the end of
+            // a frame.
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Poll::Ready(Ok(()))
+            }
+            read => read,
+        }
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_write(cx, bytes))
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        pieces: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_write_vectored(cx, pieces))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_flush(cx))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_shutdown(cx))
+    }
+}

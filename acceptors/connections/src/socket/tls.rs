@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The server side of the TLS handshake, for acceptors and the witness.
+
+use std::io;
+use std::net::SocketAddr;
+
+use hind_tls::{Certificate, Server};
+use tokio::net::lookup_host;
+use tokio::time::error::Elapsed;
+use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::rustls::server::Acceptor as Hello;
+use tokio_rustls::rustls::{self, InvalidMessage};
+
+use super::Socket;
+use super::login_budget::Metered;
+
+/// Runs the TLS handshake on an accepted connection.
+///
+/// # Errors
+/// The reason for the log; `None` if the client only closed the connection, as a health check does.
+pub async fn accept(
+    tls: &Server,
+    socket: impl Into<Metered>,
+    peer: SocketAddr,
+) -> Result<Socket, Option<String>> {
+    let running = handshake(tls, socket.into(), peer);
+    let outcome = match tls.handshake_timeout() {
+        Some(limit) => match tokio::time::timeout(limit, running).await {
+            Ok(outcome) => outcome,
+            Err(Elapsed { .. }) => return Err(Some(format!("timed out after {limit:?}"))),
+        },
+        None => running.await,
+    };
+    match outcome {
+        Ok(socket) => Ok(socket),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(None),
+        Err(error) => Err(Some(reason(&error))),
+    }
+}
+
+async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
+    let hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
+    let name = hello.client_hello().server_name().map(str::to_owned);
+    if !tls.answers_to(name.as_deref()) {
+        let name = name.unwrap_or_default();
+        return Err(io::Error::other(format!(
+            "the requested server name {name:?} does not match sniHost"
+        )));
+    }
+    let stream = hello.into_stream(tls.config()).await?;
+    let socket = Socket::AcceptedTls(Box::new(stream));
+    if tls.verifies_host()
+        && let Some(certificate) = socket.certificate()
+        && !is_for(&certificate, peer).await
+    {
+        let names = certificate.host_names().join(", ");
+        return Err(io::Error::other(format!(
+            "verifyHost is set, and no host in the client's certificate ({names}) has the client's address"
+        )));
+    }
+    Ok(socket)
+}
+
+/// Whether a host that the certificate names resolves to the client's address.
+async fn is_for(certificate: &Certificate, peer: SocketAddr) -> bool {
+    for name in certificate.host_names() {
+        if let Ok(mut addresses) = lookup_host((name.as_str(), 0)).await
+            && addresses.any(|address| address.ip().to_canonical() == peer.ip().to_canonical())
+        {
+            return true;
+        }
+    }
+    false
+}
+
+fn reason(error: &io::Error) -> String {
+    let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
+    match inner {
+        Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
+            "not an SSL/TLS record; set sslEnabled=true on the client".to_owned()
+        }
+        _ => error.to_string(),
+    }
+}

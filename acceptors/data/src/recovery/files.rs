@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Verifies the pages and large bodies that a recovered journal refers to.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_disk::data_directory;
+use hind_engine::state::State;
+use hind_engine::storage::file::File;
+use hind_engine::storage::index_set::IndexSet;
+use hind_engine::storage::page::Entries;
+use hind_engine::storage::part::Part;
+use hind_model::id::{LargeId, PageId};
+use hind_startup::options::Directories;
+
+use super::{LostMessages, Report};
+
+/// Lists the messages that damaged files have lost. A missing file is replaced by an empty one: the broker then starts,
+/// and treats it as any damaged file.
+pub(super) fn check(
+    state: &State,
+    directories: &Directories,
+    report: &mut Report,
+) -> io::Result<()> {
+    let mut bodies = BTreeMap::new();
+    for file in state.files() {
+        let path = path(file, directories);
+        let is_missing = !path.exists();
+        if is_missing {
+            path.parent().map_or(Ok(()), data_directory::create)?;
+            fs::File::create(&path)?.sync_all()?;
+        }
+        let why = match verify(file, state, directories)? {
+            _ if is_missing => "the file was missing".to_owned(),
+            Some(why) => why,
+            None => continue,
+        };
+        match file {
+            File::Page(page) => lost_in_page(page, &why, state, directories, report)?,
+            File::Body(body) => drop(bodies.insert(body, why)),
+        }
+    }
+    lost_bodies(bodies, state, report);
+    Ok(())
+}
+
+/// The file, under the name that a broker gives a damaged one if it has that.
+pub(crate) fn path(file: File, directories: &Directories) -> PathBuf {
+    let directory = match file {
+        File::Page(_) => &directories.paging,
+        File::Body(_) => &directories.large_messages,
+    };
+    let (usual, aside) = (
+        directory.join(file.name()),
+        directory.join(file.name() + ".damaged"),
+    );
+    if !usual.exists() && aside.exists() {
+        aside
+    } else {
+        usual
+    }
+}
+
+/// What is wrong with the file, if anything.
+fn verify(file: File, state: &State, directories: &Directories) -> io::Result<Option<String>> {
+    let opened = fs::File::open(path(file, directories))?;
+    let size = opened.metadata()?.len();
+    let mut next = Some(Part::first(file, state.file_size(file)));
+    while let Some(part) = next {
+        let mut bytes = vec![0; size.saturating_sub(part.offset).min(part.length.into()) as usize];
+        let read = opened
+            .read_exact_at(&mut bytes, part.offset)
+            .map_err(|error| error.to_string());
+        match read.and_then(|()| part.verify(&bytes.into())) {
+            Ok(following) => next = following,
+            Err(why) => return Ok(Some(why)),
+        }
+    }
+    Ok(None)
+}
+
+fn lost_in_page(
+    page: PageId,
+    why: &str,
+    state: &State,
+    directories: &Directories,
+    report: &mut Report,
+) -> io::Result<()> {
+    let bytes = read_page(page, directories)?;
+    let mut intact = IndexSet::default();
+    for entry in Entries::new(page, 0, &bytes, true) {
+        intact.insert(entry.index);
+    }
+    for (queue, share) in state.pages.get(page).into_iter().flat_map(|it| it.shares()) {
+        let count = share
+            .pending
+            .iter()
+            .filter(|index| !intact.contains(*index))
+            .count() as u64;
+        report
+            .lost_messages
+            .extend((count > 0).then(|| LostMessages {
+                file: File::Page(page).name(),
+                queue: state.queues.get(*queue).map(|it| it.name().to_string()),
+                count,
+                why: why.to_owned(),
+            }));
+    }
+    Ok(())
+}
+
+fn lost_bodies(bodies: BTreeMap<LargeId, String>, state: &State, report: &mut Report) {
+    let mut queues: BTreeMap<LargeId, Vec<Option<String>>> = BTreeMap::new();
+    for queue in state.queues.iter().filter(|_| !bodies.is_empty()) {
+        let large = queue
+            .entries()
+            .filter_map(|(_, entry)| entry.message.body.large());
+        for body in large.filter(|it| bodies.contains_key(&it.id)) {
+            queues
+                .entry(body.id)
+                .or_default()
+                .push(Some(queue.name().to_string()));
+        }
+    }
+    for (body, why) in bodies {
+        let queues = queues.remove(&body).unwrap_or_else(|| vec![None]);
+        report
+            .lost_messages
+            .extend(queues.into_iter().map(|queue| LostMessages {
+                file: File::Body(body).name(),
+                queue,
+                count: 1,
+                why: why.clone(),
+            }));
+    }
+}
+
+/// The pages that have a file, ascending.
+pub(super) fn pages(directories: &Directories) -> io::Result<Vec<PageId>> {
+    let mut pages = Vec::new();
+    if directories.paging.is_dir() {
+        for entry in fs::read_dir(&directories.paging)? {
+            let name = entry?.file_name();
+            let number = name
+                .to_str()
+                .and_then(|it| it.strip_prefix("hind-page-")?.strip_suffix(".hpg"));
+            pages.extend(number.and_then(|it| it.parse().ok()).map(PageId));
+        }
+    }
+    pages.sort_unstable();
+    Ok(pages)
+}
+
+pub(super) fn read_page(page: PageId, directories: &Directories) -> io::Result<Bytes> {
+    fs::read(path(File::Page(page), directories)).map(Bytes::from)
+}
+
+/// The name of the address in a page's header.
+pub(super) fn address_of(page: PageId, directories: &Directories) -> Option<Arc<str>> {
+    let bytes = read_page(page, directories).ok()?;
+    let mut entries = Entries::new(page, 0, &bytes, true);
+    entries.next();
+    entries.header().map(|header| header.name.as_str().into())
+}

@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+//! File locks that keep a second broker, Hind or Artemis, out of a data directory.
+//!
+//! Hind locks with `flock`, Java with `fcntl` record locks, and on a local file system neither kind sees the other. A
+//! journal directory therefore gets both. The record locks are open file description (OFD) locks: they conflict with
+//! Java's, and do not end when the process closes another descriptor of the file.
+
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use rustix::fs::{AtFlags, CWD, FlockOperation, StatxFlags};
+use rustix::io::Errno;
+
+/// A lock on a data directory, held until this value is dropped or the process ends.
+#[derive(Debug)]
+pub struct LockFile {
+    file: File,
+    /// Beside the lock of a journal directory: see [`LockFile::exclude_artemis`].
+    _artemis: Option<File>,
+}
+
+impl LockFile {
+    /// As [`LockFile::lock_journal`], but retries for up to `timeout`: the kernel takes a second or two to end a large
+    /// process that was killed. `waiting` is called once, with the first refusal.
+    ///
+    /// # Errors
+    /// As [`LockFile::lock`].
+    pub fn lock_within(
+        directory: &Path,
+        timeout: Duration,
+        mut waiting: impl FnMut(&io::Error),
+    ) -> io::Result<Self> {
+        const PAUSE: Duration = Duration::from_millis(20);
+        let began = Instant::now();
+        let mut first = true;
+        loop {
+            match Self::lock_journal(directory) {
+                Err(error)
+                    if error.kind() == io::ErrorKind::WouldBlock && began.elapsed() < timeout =>
+                {
+                    if std::mem::take(&mut first) {
+                        waiting(&error);
+                    }
+                    std::thread::sleep(PAUSE);
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// Locks `server.lock` in `directory`, creating it if it is missing; its content is not touched.
+    ///
+    /// # Errors
+    /// Another process holds it (the text says which, where the system tells), or the file cannot be opened.
+    pub fn lock(directory: &Path) -> io::Result<Self> {
+        Self::lock_at(&directory.join(Self::NAME))
+    }
+
+    /// As [`LockFile::lock`], and against Artemis too.
+    ///
+    /// # Errors
+    /// As [`LockFile::lock`].
+    pub fn lock_journal(directory: &Path) -> io::Result<Self> {
+        let artemis = Self::exclude_artemis(directory)?;
+        let file = Self::lock(directory)?.file;
+        // Artemis takes this lock to write its state byte, which would overwrite a shared store's signature. A refusal is
+        // no reason to wait: on SMB the `flock` above is itself a record lock, and conflicts with this one.
+        let _ = lock_records(&file, libc::F_WRLCK);
+        Ok(Self {
+            file,
+            _artemis: Some(artemis.file),
+        })
+    }
+
+    /// Locks `serverlock.1` in `directory`, which an active Artemis holds exclusively (`FileLockNodeManager`). The lock is
+    /// shared, so that `server.lock` alone decides between two Hind brokers.
+    ///
+    /// # Errors
+    /// Artemis holds it, or the file cannot be opened.
+    pub fn exclude_artemis(directory: &Path) -> io::Result<Self> {
+        let path = directory.join("serverlock.1");
+        // A shared lock needs no write access to a file that Artemis created as another user.
+        let file = File::open(&path).or_else(|_| open(&path))?;
+        match lock_records(&file, libc::F_RDLCK) {
+            Err(nix::Error::EAGAIN | nix::Error::EACCES) => {
+                let text = format!("{} (Apache ActiveMQ Artemis)", locked_by(&file, &path));
+                Err(io::Error::new(io::ErrorKind::WouldBlock, text))
+            }
+            // Artemis cannot run on a file system without record locks.
+            Ok(()) | Err(_) => Ok(Self::of(file)),
+        }
+    }
+
+    fn of(file: File) -> Self {
+        Self {
+            file,
+            _artemis: None,
+        }
+    }
+
+    /// The file by which a data directory is locked.
+    pub const NAME: &str = "server.lock";
+
+    /// Locks the file at `path`, creating it if it is missing; its content is not touched.
+    ///
+    /// # Errors
+    /// As [`LockFile::lock`].
+    pub fn lock_at(path: &Path) -> io::Result<Self> {
+        let file = open(path)?;
+        match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
+            Ok(()) => Ok(Self::of(file)),
+            Err(Errno::WOULDBLOCK) => Err(io::Error::new(
+                io::ErrorKind::WouldBlock,
+                locked_by(&file, path),
+            )),
+            Err(error) => Err(io::Error::other(format!(
+                "cannot lock {}: {error}",
+                path.display()
+            ))),
+        }
+    }
+
+    /// Whether a process holds a lock on the file at `path`; `false` if it is missing.
+    ///
+    /// # Errors
+    /// It cannot be opened or asked.
+    pub fn is_locked(path: &Path) -> io::Result<bool> {
+        let file = match File::open(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            file => file?,
+        };
+        // Shared, so that two such tests do not conflict. Closing the file releases it.
+        match rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared) {
+            Ok(()) => Ok(false),
+            Err(Errno::WOULDBLOCK) => Ok(true),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// If a process holds an exclusive record lock on the file at `path`, as Artemis does: a sentence that names it.
+    #[doc(hidden)]
+    pub fn exclusive_holder(path: &Path) -> Option<String> {
+        let file = File::open(path).ok()?;
+        let mut lock = whole_file(libc::F_RDLCK);
+        fcntl(&file, FcntlArg::F_OFD_GETLK(&mut lock)).ok()?;
+        (libc::c_int::from(lock.l_type) != libc::F_UNLCK).then(|| locked_by(&file, path))
+    }
+
+    /// The state byte and the node id in the `server.lock` at `path`, if Artemis has written them.
+    #[doc(hidden)]
+    pub fn artemis_content(path: &Path) -> io::Result<Option<(u8, [u8; 16])>> {
+        let content = match fs::read(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            content => content.map_err(super::foreign::named("read", path))?,
+        };
+        let parts = content.split_first_chunk::<3>();
+        Ok(parts.and_then(|([state, ..], id)| Some((*state, id.try_into().ok()?))))
+    }
+
+    /// Whether the file at `path` is the one that is locked.
+    ///
+    /// # Errors
+    /// The metadata of either file cannot be read.
+    pub fn is_at(&self, path: &Path) -> io::Result<bool> {
+        let (own, there) = (self.file.metadata()?, fs::metadata(path)?);
+        Ok((own.dev(), own.ino()) == (there.dev(), there.ino()))
+    }
+
+    /// The first 4 KiB of the file, read through the descriptor that holds the lock. SMB refuses any other descriptor,
+    /// and NFS fails this one once the server has revoked the lock.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn read<'a>(&self, buffer: &'a mut [u8; 4096]) -> io::Result<&'a [u8]> {
+        let mut filled = 0;
+        loop {
+            match self.file.read_at(&mut buffer[filled..], filled as u64) {
+                Ok(0) => return Ok(&buffer[..filled]),
+                Ok(read) => filled += read,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Replaces the content of the file, and syncs it.
+    ///
+    /// # Errors
+    /// It cannot be written.
+    pub fn write(&self, content: &[u8]) -> io::Result<()> {
+        self.file.write_all_at(content, 0)?;
+        self.file.set_len(content.len() as u64)?;
+        self.file.sync_data()
+    }
+}
+
+/// Makes a network file system ask its server about `path` instead of answering from its cache.
+///
+/// # Errors
+/// The file no longer exists, or the server cannot be asked.
+pub(super) fn revalidate(path: &Path) -> io::Result<()> {
+    let (flags, fields) = (AtFlags::STATX_FORCE_SYNC, StatxFlags::BASIC_STATS);
+    match rustix::fs::statx(CWD, path, flags, fields) {
+        Ok(_) => Ok(()),
+        // Before Linux 4.11. NFS also asks its server when a file is opened.
+        Err(Errno::NOSYS) => File::open(path).map(drop),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn open(path: &Path) -> io::Result<File> {
+    OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(|error| io::Error::other(format!("cannot open {}: {error}", path.display())))
+}
+
+/// Takes an OFD lock of this kind on the whole file, without waiting.
+fn lock_records(file: &File, kind: libc::c_int) -> nix::Result<()> {
+    fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop)
+}
+
+fn whole_file(kind: libc::c_int) -> libc::flock {
+    libc::flock {
+        l_type: kind as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    }
+}
+
+fn locked_by(file: &File, path: &Path) -> String {
+    match holder(file) {
+        Some(pid) => format!("{} is locked by process {pid}", path.display()),
+        None => format!("{} is locked by another process", path.display()),
+    }
+}
+
+/// The process that holds the lock, from the kernel's list of locks.
+fn holder(file: &File) -> Option<u32> {
+    let meta = file.metadata().ok()?;
+    let (major, minor) = (rustix::fs::major(meta.dev()), rustix::fs::minor(meta.dev()));
+    let inode = format!("{major:02x}:{minor:02x}:{}", meta.ino());
+    let locks = fs::read_to_string("/proc/locks").ok()?;
+    locks.lines().find_map(|line| {
+        let mut fields = line.split_whitespace();
+        let pid = fields.nth(4)?.parse().ok()?;
+        (fields.next()? == inode).then_some(pid)
+    })
+}

@@ -1,0 +1,394 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The lock of a store that two brokers share.
+//!
+//! The active broker locks `server.lock` and writes its [`Signature`] into it. Each broker also locks `primary.lock` or
+//! `backup.lock` while it runs, and writes its address there. So the active broker sees when the other one has started, and
+//! a stale file cannot pretend that.
+//!
+//! In an imported store `server.lock` keeps Artemis's node id. It is still locked, but the signature is in `hind-store.lock`.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use hind_ha::shared_store::{FailoverIntent, PeerStatus, Signature, StoreEvent};
+use hind_logging::catalogue::disks;
+use hind_logging::quota::Quota;
+use hind_model::time::Instant;
+use hind_system::clock::Clock;
+use parking_lot::{Condvar, Mutex};
+
+use super::lock_file::{LockFile, revalidate};
+
+/// How often a passive broker tries the lock.
+const RETRY_PERIOD: Duration = Duration::from_millis(50);
+/// How often the holder verifies the lock, and checks for the other broker.
+const CHECK_PERIOD: Duration = Duration::from_millis(250);
+/// How long a broker does not try a lock that it has released.
+const RELEASE_PAUSE: Duration = Duration::from_millis(500);
+
+/// The file with the signature in a store that was imported from Artemis.
+#[doc(hidden)]
+pub const IMPORTED_STORE: &str = "hind-store.lock";
+
+/// One broker's handle on the lock of a shared store.
+#[derive(Debug)]
+pub struct StoreLock {
+    directory: PathBuf,
+    store_path: PathBuf,
+    primary: bool,
+    address: Option<Arc<str>>,
+    state: Mutex<State>,
+    ended: Condvar,
+    quota: Quota,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The lock of this broker's role.
+    role: Option<LockFile>,
+    /// The lock of the store.
+    store: Option<LockFile>,
+    /// Beside it in an imported store: the lock of `server.lock`.
+    _server: Option<LockFile>,
+    /// The node has decided to keep the store's lock.
+    kept: bool,
+    /// The signature that this broker wrote into the lock file.
+    written: Option<String>,
+    /// Why it is lost, once it is.
+    loss: Option<String>,
+    /// The lock has just been released, so the next attempt is delayed.
+    is_released: bool,
+    is_closed: bool,
+}
+
+impl State {
+    fn is_held_at(&self, path: &Path) -> Result<(), String> {
+        let lock = self.store.as_ref().ok_or("this broker has released it")?;
+        let unreadable = |error: io::Error| format!("the file cannot be checked: {error}");
+        if !lock.is_at(path).map_err(unreadable)? {
+            return Err("the file was replaced".to_owned());
+        }
+        let mut buffer = [0; 4096];
+        let content = lock.read(&mut buffer).map_err(unreadable)?;
+        match &self.written {
+            Some(written) if written.as_bytes() != content => {
+                Err("another broker has written to the file".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl StoreLock {
+    /// The lock on this journal directory, which must exist. It is not tried before [`StoreLock::monitor`].
+    pub fn new(directory: &Path, primary: bool, address: Option<Arc<str>>) -> Self {
+        let imported = Some(directory.join(IMPORTED_STORE)).filter(|it| it.exists());
+        Self {
+            directory: directory.to_owned(),
+            store_path: imported.unwrap_or_else(|| directory.join(LockFile::NAME)),
+            primary,
+            address,
+            state: Mutex::default(),
+            ended: Condvar::new(),
+            quota: Quota::default(),
+        }
+    }
+
+    /// Passes the events of the lock to `notify`, from a thread of its own: a store on a network may take its time to answer.
+    ///
+    /// # Errors
+    /// The system refuses the thread.
+    pub fn monitor(
+        self: &Arc<Self>,
+        clock: Clock,
+        notify: impl Fn(StoreEvent) + Send + 'static,
+    ) -> io::Result<()> {
+        let lock = Arc::clone(self);
+        thread::Builder::new()
+            .name("hind-store".to_owned())
+            .spawn(move || {
+                let mut last = None;
+                while let Some((event, pause)) = lock.poll(clock.monotonic()) {
+                    // Every event is passed on, except an unchanged state of the other broker.
+                    let is_new = !matches!(event, Some(StoreEvent::Other(_))) || event != last;
+                    if let Some(event) = event.filter(|_| is_new) {
+                        last = Some(event.clone());
+                        notify(event);
+                    }
+                    let mut state = lock.state.lock();
+                    if !state.is_closed {
+                        lock.ended.wait_for(&mut state, pause);
+                    }
+                }
+            })
+            .map(drop)
+    }
+
+    /// One step of [`StoreLock::monitor`]: the event for the node, and the pause before the next step. `None` after
+    /// [`StoreLock::leave`].
+    pub fn poll(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
+        let mut state = self.state.lock();
+        if state.is_closed {
+            return None;
+        }
+        if state.kept {
+            // The journal verifies the lock after each sync, and must not wait for this thread's calls.
+            drop(state);
+            return Some((Some(self.check_held()), CHECK_PERIOD));
+        }
+        if state.store.is_some() {
+            return Some((None, RETRY_PERIOD));
+        }
+        if std::mem::take(&mut state.is_released) {
+            return Some((None, RELEASE_PAUSE));
+        }
+        Some((self.try_lock(&mut state, now), RETRY_PERIOD))
+    }
+
+    fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
+        if state.role.is_none() {
+            // Of two brokers with the same role, the second waits as if the store were locked.
+            let role = LockFile::lock_at(&self.role_path(self.primary))
+                .and_then(|role| role.write(self.own_line().as_bytes()).map(|()| role));
+            state.role = role
+                .inspect_err(|error| self.warn_if_unavailable(error))
+                .ok();
+        }
+        let signature = || {
+            let text = read(&self.store_path);
+            text.map(|text| parse(&text)).unwrap_or_default()
+        };
+        if state.role.is_none() {
+            return Some(StoreEvent::Held(now, signature()));
+        }
+        match self.lock_store() {
+            Ok((lock, server)) => {
+                // If it cannot be read, the lock is released and tried again.
+                let mut buffer = [0; 4096];
+                let content = lock
+                    .read(&mut buffer)
+                    .inspect_err(|error| self.warn_if_unavailable(error))
+                    .ok()?;
+                // Artemis leaves a binary node id in the file.
+                let signature = str::from_utf8(content).map(parse).unwrap_or_default();
+                (state.store, state._server) = (Some(lock), server);
+                Some(StoreEvent::Locked(signature, self.other()))
+            }
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                Some(StoreEvent::Held(now, signature()))
+            }
+            // A store out of reach may come back.
+            Err(error) => {
+                self.warn_if_unavailable(&error);
+                None
+            }
+        }
+    }
+
+    /// The lock of the file with the signature, and that of `server.lock` if it is another.
+    fn lock_store(&self) -> io::Result<(LockFile, Option<LockFile>)> {
+        let server = LockFile::lock_journal(&self.directory)?;
+        match self.store_path.ends_with(LockFile::NAME) {
+            true => Ok((server, None)),
+            false => Ok((LockFile::lock_at(&self.store_path)?, Some(server))),
+        }
+    }
+
+    /// Logs a failure once a minute, unless it only means that another process holds the lock.
+    fn warn_if_unavailable(&self, error: &io::Error) {
+        if error.kind() != io::ErrorKind::WouldBlock && self.quota.admits("", "store", 1).is_some()
+        {
+            disks::STORE_UNAVAILABLE.log(format!(
+                "Cannot use the lock files of the shared store in {}: {error}. This broker retries, and cannot become \
+                 active meanwhile; check the file server and the directory's permissions.",
+                self.directory.display()
+            ));
+        }
+    }
+
+    /// Checks that the lock is still held, and whether the other broker has come.
+    fn check_held(&self) -> StoreEvent {
+        // A failure shows in `verify`, with its cause.
+        let _ = revalidate(&self.store_path);
+        match self.verify() {
+            Ok(()) => StoreEvent::Other(self.other()),
+            Err(loss) => {
+                self.state.lock().kept = false;
+                StoreEvent::Lost(loss)
+            }
+        }
+    }
+
+    /// Checks that the locked file is still `server.lock`, and still holds this broker's signature.
+    ///
+    /// # Errors
+    /// It is not, or that cannot be determined; the text is for the log. Every later call fails too.
+    pub fn verify(&self) -> Result<(), String> {
+        let state = self.state.lock();
+        if let Some(loss) = &state.loss {
+            return Err(loss.clone());
+        }
+        let cause = match state.is_held_at(&self.store_path) {
+            Ok(()) => return Ok(()),
+            Err(cause) => cause,
+        };
+        drop(state);
+        Err(self.lose(&cause))
+    }
+
+    /// Records that the lock is lost, and returns the text for the log. The first cause is kept.
+    pub(super) fn lose(&self, cause: &str) -> String {
+        let text = || {
+            format!(
+                "The lock {} is lost: {cause}. Another broker may be using the store, so this one acknowledges \
+                 nothing more. Check the file server, then start this broker again.",
+                self.store_path.display()
+            )
+        };
+        self.state.lock().loss.get_or_insert_with(text).clone()
+    }
+
+    /// The node keeps the lock that it was offered.
+    pub fn keep(&self) {
+        let mut state = self.state.lock();
+        state.kept = state.store.is_some();
+    }
+
+    /// Releases a lock that the node has declined.
+    pub fn release(&self) {
+        let mut state = self.state.lock();
+        (state.store, state._server) = (None, None);
+        state.is_released = true;
+    }
+
+    /// Writes the holder's signature into the lock file.
+    ///
+    /// # Errors
+    /// The store cannot be written, or the lock is not held.
+    pub fn sign(&self, signature: &Signature) -> io::Result<()> {
+        self.verify().map_err(io::Error::other)?;
+        let mut state = self.state.lock();
+        let lock = state.store.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        let text = line(signature);
+        lock.write(text.as_bytes())?;
+        state.written = Some(text);
+        Ok(())
+    }
+
+    /// Releases all locks and ends the monitor.
+    pub fn leave(&self) {
+        let mut state = self.state.lock();
+        *state = State {
+            is_closed: true,
+            ..State::default()
+        };
+        self.ended.notify_all();
+    }
+
+    fn role_path(&self, primary: bool) -> PathBuf {
+        let name = if primary {
+            "primary.lock"
+        } else {
+            "backup.lock"
+        };
+        self.directory.join(name)
+    }
+
+    fn own_line(&self) -> String {
+        format!("{}\n", self.address.as_deref().unwrap_or(NOWHERE))
+    }
+
+    /// Whether the other broker is running, and the address that it has written.
+    fn other(&self) -> PeerStatus {
+        let path = self.role_path(!self.primary);
+        let text = read(&path).unwrap_or_default();
+        PeerStatus {
+            address: text.strip_suffix('\n').and_then(address),
+            waits: LockFile::is_locked(&path).unwrap_or(false),
+        }
+    }
+}
+
+/// Stands for an address that is not known.
+const NOWHERE: &str = "-";
+
+fn read(path: &Path) -> io::Result<String> {
+    fs::read_to_string(path)
+}
+
+fn address(word: &str) -> Option<Arc<str>> {
+    (!word.is_empty() && word != NOWHERE).then(|| word.into())
+}
+
+fn line(signature: &Signature) -> String {
+    let legacy = match signature.legacy {
+        FailoverIntent::None => "none",
+        FailoverIntent::Open => "open",
+        FailoverIntent::Kept => "kept",
+        FailoverIntent::Leaving => "leaving",
+    };
+    let address = signature.address.as_deref().unwrap_or(NOWHERE);
+    format!(
+        "{legacy} {} {} {address}\n",
+        signature.node_id, signature.epoch
+    )
+}
+
+/// Parses a signature. An incomplete one, left by a broker that died while writing it, counts as an open store.
+fn parse(text: &str) -> Signature {
+    let words = text.strip_suffix('\n').map(|line| line.split(' '));
+    let words: Vec<&str> = words.into_iter().flatten().collect();
+    let [legacy, node_id, epoch, place] = words[..] else {
+        let legacy = if text.is_empty() {
+            FailoverIntent::None
+        } else {
+            FailoverIntent::Open
+        };
+        return Signature {
+            legacy,
+            ..Signature::default()
+        };
+    };
+    Signature {
+        legacy: match legacy {
+            "none" => FailoverIntent::None,
+            "kept" => FailoverIntent::Kept,
+            "leaving" => FailoverIntent::Leaving,
+            _ => FailoverIntent::Open,
+        },
+        node_id: node_id.into(),
+        epoch: epoch.parse().unwrap_or(0),
+        address: address(place),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_is_parsed_as_it_was_written() {
+        let signature = Signature {
+            legacy: FailoverIntent::Kept,
+            node_id: "5a8f".into(),
+            epoch: 7,
+            address: Some("[::1]:61616".into()),
+        };
+        assert_eq!(parse(&line(&signature)), signature);
+        let nowhere = Signature {
+            address: None,
+            ..signature
+        };
+        assert_eq!(parse(&line(&nowhere)), nowhere);
+    }
+
+    #[test]
+    fn a_line_that_was_cut_short_leaves_the_store_open_and_none_at_all_leaves_it_to_the_primary() {
+        assert_eq!(parse("").legacy, FailoverIntent::None);
+        assert_eq!(parse("kept 5a8f 7").legacy, FailoverIntent::Open);
+    }
+}

@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The catalogue of log messages: id, level, meaning and action of every WARN and ERROR line, and of the INFO lines that
+//! have one of Artemis's ids. `docs/reference/log-messages.md` is generated from it.
+//!
+//! Each subject is a file, and numbers its ids in a block of one hundred:
+//!
+//! | ids | subject |
+//! |---|---|
+//! | `HIND10xx` | start, stop and supervision |
+//! | `HIND11xx` | configuration and reload |
+//! | `HIND12xx` | log files |
+//! | `HIND20xx` | acceptors and connectors |
+//! | `HIND21xx` | logins and TLS |
+//! | `HIND22xx` | web server |
+//! | `HIND30xx` | messages and transactions |
+//! | `HIND31xx` | paging and limits |
+//! | `HIND40xx` | journal |
+//! | `HIND41xx` | disks |
+//! | `HIND42xx` | damaged and lost data |
+//! | `HIND43xx` | import of Artemis's data |
+//! | `HIND50xx` | pairs |
+//! | `HIND51xx` | connections between brokers |
+//! | `HIND52xx` | arbiters |
+//! | `HIND53xx` | network check |
+//! | `HIND54xx` | bridges |
+//! | `HIND55xx` | scale-down |
+//!
+//! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
+
+use std::fmt;
+
+use super::line::{Level, Line};
+
+/// Defines a constant for each entry of a subject, and `SUBJECT`, which lists them.
+macro_rules! subject {
+    ($title:literal; $($name:ident = $id:ident, $level:ident, meaning: $meaning:literal $(, action: $action:literal)?;)+) => {
+        $(
+            #[doc = $meaning]
+            pub const $name: super::Entry = super::Entry {
+                id: stringify!($id),
+                level: super::Level::$level,
+                meaning: $meaning,
+                action: concat!($($action)?),
+            };
+        )+
+
+        pub(super) const SUBJECT: super::Subject = super::Subject {
+            title: $title,
+            entries: &[$($name),+],
+        };
+    };
+}
+
+#[doc(hidden)]
+pub mod acceptors;
+#[doc(hidden)]
+pub mod arbiters;
+pub(crate) mod bridges;
+pub mod configuration;
+#[doc(hidden)]
+pub mod disks;
+pub mod import;
+pub(crate) mod integrity;
+#[doc(hidden)]
+pub mod journal;
+#[doc(hidden)]
+pub mod limits;
+#[doc(hidden)]
+pub mod log_files;
+pub(crate) mod messages;
+#[doc(hidden)]
+pub mod network_check;
+#[cfg(test)]
+mod page;
+#[doc(hidden)]
+pub mod pair;
+#[doc(hidden)]
+pub mod peers;
+pub(crate) mod scale_down;
+pub mod security;
+#[doc(hidden)]
+pub mod server;
+#[doc(hidden)]
+pub mod web;
+
+/// All subjects, in the order of their ids.
+pub const SUBJECTS: &[Subject] = &[
+    server::SUBJECT,
+    configuration::SUBJECT,
+    log_files::SUBJECT,
+    acceptors::SUBJECT,
+    security::SUBJECT,
+    web::SUBJECT,
+    messages::SUBJECT,
+    limits::SUBJECT,
+    journal::SUBJECT,
+    disks::SUBJECT,
+    integrity::SUBJECT,
+    import::SUBJECT,
+    pair::SUBJECT,
+    peers::SUBJECT,
+    arbiters::SUBJECT,
+    network_check::SUBJECT,
+    bridges::SUBJECT,
+    scale_down::SUBJECT,
+];
+
+/// The entries about one part of the broker.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Subject {
+    /// The heading of its section in the reference page.
+    pub title: &'static str,
+    /// Its messages.
+    pub entries: &'static [Entry],
+}
+
+/// One kind of log message. Only the catalogue creates entries.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry {
+    id: &'static str,
+    level: Level,
+    meaning: &'static str,
+    action: &'static str,
+}
+
+impl Entry {
+    /// The line `ID: text`, at the entry's level.
+    #[must_use]
+    pub fn line(&self, text: impl fmt::Display) -> Line {
+        Line::server(self.level, format!("{}: {text}", self.id))
+    }
+
+    /// Writes [`Entry::line`] to the log.
+    pub fn log(&self, text: impl fmt::Display) {
+        self.line(text).log();
+    }
+
+    /// [`Entry::line`] at level INFO, for an occurrence that needs no attention.
+    pub(super) fn info_line(&self, text: impl fmt::Display) -> Line {
+        Line::server_info(self.line(text).text)
+    }
+
+    /// `AMQ` and six digits if Artemis logs the same event, otherwise `HIND` and four digits.
+    pub fn id(&self) -> &'static str {
+        self.id
+    }
+
+    /// The level of its lines.
+    pub fn level(&self) -> Level {
+        self.level
+    }
+
+    /// The condition and its consequence, in Markdown.
+    pub fn meaning(&self) -> &'static str {
+        self.meaning
+    }
+
+    /// What an operator should do, in Markdown. Only an INFO entry may have none.
+    pub fn action(&self) -> &'static str {
+        self.action
+    }
+}
+
+/// Whether `word` has the form of an id, Artemis's or Hind's.
+pub(super) fn is_id(word: &str) -> bool {
+    [("AMQ", 6), ("HIND", 4)].iter().any(|(prefix, digits)| {
+        word.strip_prefix(prefix).is_some_and(|number| {
+            number.len() == *digits && number.bytes().all(|byte| byte.is_ascii_digit())
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn entries() -> impl Iterator<Item = &'static Entry> {
+        SUBJECTS.iter().flat_map(|subject| subject.entries)
+    }
+
+    #[test]
+    fn ids_are_well_formed_and_unique() {
+        let mut seen = BTreeSet::new();
+        for Entry { id, .. } in entries() {
+            assert!(is_id(id), "{id} is neither AMQnnnnnn nor HINDnnnn");
+            assert!(seen.insert(id), "{id} has two entries");
+        }
+    }
+
+    #[test]
+    fn every_warning_and_error_has_an_action() {
+        for entry in entries().filter(|entry| entry.level != Level::Info) {
+            assert!(!entry.action.is_empty(), "{} has no action", entry.id);
+        }
+    }
+
+    #[test]
+    fn a_line_has_the_level_of_its_entry_and_starts_with_the_id() {
+        let line = pair::WAITING_FOR_PEER.line("text");
+        assert_eq!((line.level, &*line.text), (Level::Warn, "HIND5001: text"));
+    }
+}

@@ -1,0 +1,483 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The login modules of a realm of login.config, with the user and role files of the instance (manual, chapter Authentication &
+//! Authorization).
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::SystemTime;
+
+use hind_config::properties_file::PropertiesFile;
+use hind_config::security::authentication::{
+    self, Answer, Asked, Outcome, Reason, Subject, Tables,
+};
+use hind_config::security::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
+use hind_config::security::users::{UserFiles, UserTable};
+use hind_connections::login::{Applicant, Authenticator, Rejected, UserFile};
+use hind_ha::cluster::ClusterUser;
+use hind_logging::catalogue::security;
+use hind_logging::quota::Quota;
+use hind_model::security::exchange::Method;
+use hind_model::security::user::{Credentials, Identity};
+use hind_tls::{Client, FileStamp};
+use parking_lot::Mutex;
+
+use crate::ldap;
+use crate::scram;
+
+#[doc(hidden)]
+pub use crate::compat::login_modules::*;
+
+/// Accepts every client under the name that it gives, for `security-enabled` false.
+#[derive(Clone, Copy, Debug)]
+pub struct Open;
+
+impl Authenticator for Open {
+    fn reads_certificates(&self) -> bool {
+        false
+    }
+
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+        let credentials = &applicant.credentials;
+        let user = credentials.user.as_deref().unwrap_or_default().into();
+        Ok(Identity {
+            user,
+            roles: Arc::default(),
+            is_member: false,
+            seat: None,
+        })
+    }
+}
+
+/// Authenticates the cluster user itself, and leaves all other users to `others`.
+struct WithClusterUser {
+    user: Credentials,
+    others: Arc<dyn Authenticator>,
+}
+
+/// Extends `others` by the cluster user, if there is one.
+pub fn with_cluster_user(
+    user: Option<&ClusterUser>,
+    others: Arc<dyn Authenticator>,
+) -> Arc<dyn Authenticator> {
+    match user {
+        Some(user) => Arc::new(WithClusterUser {
+            user: cluster_credentials(user),
+            others,
+        }),
+        None => others,
+    }
+}
+
+/// The credentials with which a cluster member logs in.
+pub fn cluster_credentials(user: &ClusterUser) -> Credentials {
+    Credentials {
+        user: Some(user.name.clone()),
+        password: Some(user.password.clone()),
+    }
+}
+
+impl Authenticator for WithClusterUser {
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+        let credentials = &applicant.credentials;
+        if credentials.user != self.user.user {
+            return self.others.check(applicant);
+        }
+        if credentials != &self.user {
+            return Err(Rejected);
+        }
+        Ok(Identity {
+            user: credentials.user.as_deref().unwrap_or_default().into(),
+            roles: Arc::default(),
+            is_member: true,
+            seat: None,
+        })
+    }
+
+    fn methods(&self) -> Vec<Arc<dyn Method>> {
+        self.others.methods()
+    }
+
+    fn reads_certificates(&self) -> bool {
+        self.others.reads_certificates()
+    }
+
+    fn generation(&self) -> u64 {
+        self.others.generation()
+    }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        self.others.user_files()
+    }
+}
+
+/// One realm for clients with a certificate, and another for the rest.
+struct Dual {
+    certificates: Arc<dyn Authenticator>,
+    others: Arc<dyn Authenticator>,
+}
+
+/// Authenticates clients that present a certificate with `certificates` (`certificate-domain`), and the rest with `others`.
+pub fn dual(
+    certificates: Arc<dyn Authenticator>,
+    others: Arc<dyn Authenticator>,
+) -> Arc<dyn Authenticator> {
+    Arc::new(Dual {
+        certificates,
+        others,
+    })
+}
+
+impl Authenticator for Dual {
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+        match applicant.certificate {
+            Some(_) => self.certificates.check(applicant),
+            None => self.others.check(applicant),
+        }
+    }
+
+    fn methods(&self) -> Vec<Arc<dyn Method>> {
+        self.others.methods()
+    }
+
+    fn generation(&self) -> u64 {
+        // Both only grow.
+        self.certificates.generation() + self.others.generation()
+    }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        [self.others.user_files(), self.certificates.user_files()].concat()
+    }
+}
+
+/// A realm with its users and roles, read again when the files change.
+#[derive(Debug)]
+pub struct RealmAuthenticator {
+    realm: Realm,
+    /// The base of relative file names: the folder of login.config.
+    folder: PathBuf,
+    read: Mutex<LoadedFiles>,
+    generation: AtomicU64,
+    guest_warned: AtomicBool,
+    quota: Quota,
+    methods: Vec<Arc<dyn Method>>,
+    directory_tls: Option<Client>,
+}
+
+#[derive(Debug, Default)]
+struct LoadedFiles {
+    /// Shared with the logins under way.
+    tables: Arc<Tables>,
+    stamps: Vec<Stamp>,
+    /// The two files of each module.
+    files: Vec<[UserFile; 2]>,
+}
+
+/// What shows that one of the two files of a module has changed; `None` for a missing file.
+pub(super) type Stamp = [Option<FileStamp>; 2];
+
+impl RealmAuthenticator {
+    /// Reads the files of every module of the realm.
+    ///
+    /// # Errors
+    /// A file cannot be read or understood; the text names it. A missing file counts as empty, as in Artemis.
+    pub fn open(realm: Realm, folder: &Path) -> io::Result<Self> {
+        let mut read = LoadedFiles::default();
+        for module in realm.files() {
+            let stamp = stamp(folder, module);
+            let (table, files) = table(folder, module, stamp)?;
+            Arc::make_mut(&mut read.tables).put(module, table);
+            read.files.push(files);
+            read.stamps.push(stamp);
+        }
+        let mut methods = Vec::new();
+        for module in realm.scram_logins() {
+            methods.extend(scram::methods(folder, module)?);
+        }
+        Ok(Self {
+            methods,
+            realm,
+            folder: folder.to_owned(),
+            read: Mutex::new(read),
+            generation: AtomicU64::new(0),
+            guest_warned: AtomicBool::new(false),
+            quota: Quota::default(),
+            directory_tls: None,
+        })
+    }
+
+    /// Sets the stores for `ldaps://` connections. With `None`, the default, the system's trust store is used.
+    #[must_use]
+    pub fn with_directory_tls(mut self, tls: Option<Client>) -> Self {
+        self.directory_tls = tls;
+        self
+    }
+
+    /// Reloads changed files. If one has become unreadable, its previous content stays in force and a warning is logged.
+    fn refresh(&self, read: &mut LoadedFiles) {
+        for (index, module) in self.realm.files().enumerate() {
+            if !module.reload {
+                continue;
+            }
+            let now = stamp(&self.folder, module);
+            if read.stamps[index] == now {
+                continue;
+            }
+            let before = std::mem::replace(&mut read.stamps[index], now);
+            match table(&self.folder, module, before) {
+                Ok((table, files)) => {
+                    read.files[index] = files;
+                    Arc::make_mut(&mut read.tables).put(module, table);
+                    self.generation.fetch_add(1, Ordering::Release);
+                }
+                Err(error) => log_reload_failure(&error),
+            }
+        }
+    }
+
+    /// The current users and roles.
+    fn tables(&self) -> Arc<Tables> {
+        let mut read = self.read.lock();
+        self.refresh(&mut read);
+        Arc::clone(&read.tables)
+    }
+
+    /// Queries an LDAP directory. An unreachable one accepts no login, which is logged once a minute.
+    fn query_directory(&self, ldap: &LdapLogin, what: Asked<'_>, of: &Credentials) -> Answer {
+        let mut failures = Vec::new();
+        let answer = ldap::ask(ldap, self.directory_tls.as_ref(), what, of, &mut failures);
+        let (kind, consequence) = match answer {
+            Answer::No(Reason::NoDirectory) => (
+                "directory",
+                "The directory authenticates no user and grants no role until a server answers",
+            ),
+            _ => (
+                "directory failover",
+                "A later server of connectionURL answered",
+            ),
+        };
+        if !failures.is_empty() && self.quota.admits("", kind, 1).is_some() {
+            let failures = failures.join(" ");
+            let text = format!("{failures} {consequence}; check the server and login.config.");
+            security::LDAP_FAILED.log(text);
+        }
+        answer
+    }
+
+    /// Warns once that a failed login was admitted as a guest. Artemis does that silently.
+    fn warn_of_guest(&self, user: Option<&str>, why: authentication::Reason) {
+        if !self.guest_warned.swap(true, Ordering::Relaxed) {
+            let user = user.unwrap_or("(none)");
+            security::GUEST_LOGIN.log(format!(
+                "The login of user {user} failed ({why}), but GuestLoginModule admitted the client as a guest. To refuse \
+                 such clients, remove that module from login.config (logged once)"
+            ));
+        }
+    }
+}
+
+impl Authenticator for RealmAuthenticator {
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+        let credentials = &applicant.credentials;
+        let tables = self.tables();
+        let certificate = applicant.certificate.as_deref();
+        let asked = authentication::Credentials {
+            user: credentials.user.as_deref(),
+            password: credentials.password.as_deref(),
+            certificate: certificate.map(|it| Subject {
+                name: it.subject(),
+                uris: it.uris(),
+            }),
+        };
+        let ask = |module: &LoginModule, what: Asked<'_>| match (module, what) {
+            (LoginModule::Ldap(ldap), _) => self.query_directory(ldap, what, credentials),
+            (_, Asked::Roles(user)) => authentication::roles(module, &tables, user),
+            (_, Asked::Who) => authentication::ask(module, &tables, &asked),
+        };
+        match authentication::authenticate(&self.realm, asked.user.is_some(), ask) {
+            Outcome::Accepted(identity) => {
+                if let Some(why) = identity.guest_despite {
+                    self.warn_of_guest(asked.user, why);
+                }
+                Ok(Identity {
+                    user: identity.user.into(),
+                    roles: Arc::new(identity.roles),
+                    is_member: false,
+                    seat: None,
+                })
+            }
+            Outcome::Refused(_) => Err(Rejected),
+        }
+    }
+
+    fn methods(&self) -> Vec<Arc<dyn Method>> {
+        self.methods.clone()
+    }
+
+    fn reads_certificates(&self) -> bool {
+        use LoginModule::{ExternalCertificate, TextFileCertificate};
+        let mut modules = self.realm.entries.iter().map(|entry| &entry.module);
+        modules.any(|it| matches!(it, TextFileCertificate(_) | ExternalCertificate(_)))
+    }
+
+    fn generation(&self) -> u64 {
+        self.refresh(&mut self.read.lock());
+        self.generation.load(Ordering::Acquire)
+    }
+
+    fn user_files(&self) -> Vec<UserFile> {
+        let mut read = self.read.lock();
+        self.refresh(&mut read);
+        read.files.concat()
+    }
+}
+
+pub(super) fn log_reload_failure(error: &io::Error) {
+    security::USER_RELOAD_FAILED.log(format!(
+        "Cannot reload users and roles: {error}. The previous ones stay in force; correct the file."
+    ));
+}
+
+fn files(folder: &Path, module: &PropertiesLogin) -> [PathBuf; 2] {
+    let folder = module
+        .base_dir
+        .as_ref()
+        .map_or_else(|| folder.to_owned(), |base| folder.join(base));
+    [
+        folder.join(&module.users_file),
+        folder.join(&module.roles_file),
+    ]
+}
+
+pub(super) fn stamp(folder: &Path, module: &PropertiesLogin) -> Stamp {
+    files(folder, module).map(|path| FileStamp::of(&path))
+}
+
+fn table(
+    folder: &Path,
+    module: &PropertiesLogin,
+    before: Stamp,
+) -> io::Result<(UserTable, [UserFile; 2])> {
+    let content = user_files(folder, module, before)?;
+    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
+    let loaded = now.unwrap_or_default().as_millis();
+    let files = [
+        (&module.users_file, &content.users),
+        (&module.roles_file, &content.roles),
+    ];
+    let files = files.map(|(path, file)| UserFile {
+        name: path.rsplit('/').next().unwrap_or(path).to_owned(),
+        checksum: file.checksum(),
+        loaded,
+    });
+    Ok((UserTable::new(&content), files))
+}
+
+/// The content of a module's two files. One that is missing, and was missing at `before`, counts as empty.
+///
+/// # Errors
+/// One has disappeared or cannot be understood; the text names it.
+pub(super) fn user_files(
+    folder: &Path,
+    module: &PropertiesLogin,
+    before: Stamp,
+) -> io::Result<UserFiles> {
+    let [users, roles] = files(folder, module);
+    let read = |path: &Path, before: Option<FileStamp>| match fs::read(path) {
+        Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && before.is_none() => {
+            Ok(String::new())
+        }
+        Err(error) => Err(io::Error::new(
+            error.kind(),
+            format!("{}: {error}", path.display()),
+        )),
+    };
+    let parsed = UserFiles::parse(&read(&users, before[0])?, &read(&roles, before[1])?);
+    parsed.map_err(|(in_users, in_roles)| {
+        let lines = |path: &Path, errors: Vec<hind_config::file_error::FileError>| {
+            errors
+                .into_iter()
+                .map(|error| format!("{}:{error}", path.display()))
+                .collect::<Vec<_>>()
+        };
+        let all = [lines(&users, in_users), lines(&roles, in_roles)].concat();
+        io::Error::new(io::ErrorKind::InvalidData, all.join("\n"))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::File;
+
+    use hind_config::security::login_config::{ControlFlag, RealmEntry};
+
+    use super::*;
+
+    const USERS: &str = "users.properties";
+
+    /// One module over two files in a new folder, read again when they change.
+    fn realm() -> (tempfile::TempDir, RealmAuthenticator) {
+        let folder = tempfile::tempdir().expect("a folder");
+        fs::write(folder.path().join(USERS), "ann = one\n").expect("users");
+        fs::write(folder.path().join("roles.properties"), "amq = ann\n").expect("roles");
+        let module = PropertiesLogin {
+            users_file: USERS.to_owned(),
+            roles_file: "roles.properties".to_owned(),
+            base_dir: None,
+            reload: true,
+            debug: false,
+        };
+        let entry = RealmEntry {
+            module: LoginModule::Properties(module),
+            flag: ControlFlag::Required,
+            line: 1,
+        };
+        let realm = Realm {
+            name: "activemq".to_owned(),
+            entries: vec![entry],
+        };
+        let authenticator = RealmAuthenticator::open(realm, folder.path()).expect("opens");
+        (folder, authenticator)
+    }
+
+    fn accepts(authenticator: &RealmAuthenticator, password: &str) -> bool {
+        let credentials = Credentials {
+            user: Some("ann".to_owned()),
+            password: Some(password.to_owned()),
+        };
+        let applicant = Applicant {
+            credentials,
+            certificate: None,
+        };
+        authenticator.check(&applicant).is_ok()
+    }
+
+    #[test]
+    fn a_replaced_user_file_is_reloaded_even_with_the_same_time_and_length() {
+        let (folder, authenticator) = realm();
+        assert!(accepts(&authenticator, "one"));
+        let users = folder.path().join(USERS);
+        let modified = fs::metadata(&users).and_then(|old| old.modified());
+        let other = folder.path().join("new");
+        fs::write(&other, "ann = two\n").expect("written beside it");
+        let file = File::options().write(true).open(&other).expect("there");
+        let same_time = file.set_modified(modified.expect("has a time"));
+        same_time.expect("a time may be set");
+        fs::rename(&other, &users).expect("takes its place");
+        assert!(accepts(&authenticator, "two") && !accepts(&authenticator, "one"));
+        assert_eq!(authenticator.generation(), 1);
+    }
+
+    #[test]
+    fn logins_share_the_tables_until_a_file_changes() {
+        let (folder, authenticator) = realm();
+        let before = authenticator.tables();
+        assert!(Arc::ptr_eq(&before, &authenticator.tables()));
+        fs::write(folder.path().join(USERS), "ann = three\n").expect("users");
+        assert!(accepts(&authenticator, "three"));
+        assert!(!Arc::ptr_eq(&before, &authenticator.tables()));
+    }
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `SCRAMPropertiesLoginModule`: SCRAM authentication against the user and role files.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_config::security::login_config::PropertiesLogin;
+use hind_config::security::scram::{Challenge, Hash, ScramUsers};
+use hind_model::security::exchange::{Exchange, Method, Step};
+use hind_model::security::user::Identity;
+use hind_system::entropy;
+use parking_lot::Mutex;
+
+use crate::login_modules::{Stamp, log_reload_failure, stamp, user_files};
+
+/// The users of one module, read again when their files change.
+#[derive(Debug)]
+struct Source {
+    module: PropertiesLogin,
+    folder: PathBuf,
+    read: Mutex<(Stamp, Arc<ScramUsers>)>,
+    /// A random secret of this process, for [`Challenge::begin`].
+    secret: [u8; 16],
+}
+
+impl Source {
+    fn users(&self) -> Arc<ScramUsers> {
+        let mut read = self.read.lock();
+        if self.module.reload {
+            let now = stamp(&self.folder, &self.module);
+            if read.0 != now {
+                let before = std::mem::replace(&mut read.0, now);
+                match user_files(&self.folder, &self.module, before) {
+                    Ok(files) => read.1 = Arc::new(ScramUsers::new(&files)),
+                    Err(error) => log_reload_failure(&error),
+                }
+            }
+        }
+        Arc::clone(&read.1)
+    }
+}
+
+/// The mechanisms by which the users of a module log in.
+///
+/// # Errors
+/// A file is missing or cannot be understood; the text names it.
+pub(super) fn methods(
+    folder: &Path,
+    module: &PropertiesLogin,
+) -> io::Result<impl Iterator<Item = Arc<dyn Method>> + use<>> {
+    let stamped = stamp(folder, module);
+    let users = ScramUsers::new(&user_files(folder, module, stamped)?);
+    let source = Arc::new(Source {
+        module: module.clone(),
+        folder: folder.to_owned(),
+        read: Mutex::new((stamped, Arc::new(users))),
+        secret: entropy::node_seed()?.to_be_bytes(),
+    });
+    let method = move |hash| -> Arc<dyn Method> {
+        Arc::new(Scram {
+            hash,
+            source: Arc::clone(&source),
+        })
+    };
+    Ok(Hash::ALL.into_iter().map(method))
+}
+
+#[derive(Debug)]
+struct Scram {
+    hash: Hash,
+    source: Arc<Source>,
+}
+
+impl Method for Scram {
+    fn name(&self) -> &str {
+        self.hash.mechanism()
+    }
+
+    fn begin(&self) -> Box<dyn Exchange> {
+        Box::new(ScramExchange {
+            hash: self.hash,
+            users: self.source.users(),
+            secret: self.source.secret,
+            challenge: None,
+        })
+    }
+}
+
+/// One client's exchange.
+#[derive(Debug)]
+struct ScramExchange {
+    hash: Hash,
+    users: Arc<ScramUsers>,
+    secret: [u8; 16],
+    challenge: Option<Challenge>,
+}
+
+impl ScramExchange {
+    /// Handles the client's next message; `None` if it is invalid.
+    fn next(&mut self, data: &[u8]) -> Option<Step> {
+        let Some(challenge) = &self.challenge else {
+            let nonce = format!("{:032x}", entropy::node_seed().ok()?);
+            let begun = Challenge::begin(self.hash, data, &self.users, &self.secret, &nonce);
+            let (challenge, answer) = begun?;
+            self.challenge = Some(challenge);
+            return Some(Step::Continue(Bytes::from(answer)));
+        };
+        let proof = challenge.prove(data)?;
+        let roles = self.users.roles(&challenge.user).iter().cloned();
+        let identity = Identity {
+            user: challenge.user.as_str().into(),
+            roles: Arc::new(roles.collect()),
+            ..Identity::default()
+        };
+        Some(Step::Accept {
+            identity,
+            data: Some(Bytes::from(proof)),
+        })
+    }
+}
+
+impl Exchange for ScramExchange {
+    fn step(&mut self, data: Option<&[u8]>) -> Step {
+        let next = data.and_then(|data| self.next(data));
+        next.unwrap_or(Step::Refuse)
+    }
+}

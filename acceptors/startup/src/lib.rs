@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+//! From the typed configuration to the options and disks with which a broker starts.
+#![forbid(unsafe_code)]
+
+pub mod assembly;
+mod compat;
+#[doc(hidden)]
+pub mod disks;
+pub mod global_max_size;
+pub mod network;
+pub mod options;
+pub mod pairing;

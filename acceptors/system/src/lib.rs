@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The clock, entropy and memory of the operating system, and the signals and marker files that stop a broker.
+#![deny(unsafe_code)]
+
+pub mod allocator;
+pub mod clock;
+mod compat;
+pub mod entropy;
+#[doc(hidden)]
+pub mod latencies;
+#[doc(hidden)]
+pub mod markers;
+pub mod memory;
+#[doc(hidden)]
+pub mod process;
+#[doc(hidden)]
+pub mod restarts;
+pub mod signals;
+#[doc(hidden)]
+pub mod systemd;

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Gives the site the login modules, the audit log and randomness.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use hind_connections::login::{Applicant, LoginChecker};
+use hind_engine::audit::AuditLogger;
+use hind_logging::line::Line;
+use hind_model::security::user::{Credentials, Identity};
+use hind_system::entropy;
+use hind_tls::Certificate;
+use hind_web::broker::Pending;
+use hind_web::host::Host;
+
+/// A name from a client is cut to this many characters in the log.
+const LOGGED_NAME_MAX: usize = 256;
+
+/// The client of one connection.
+pub(super) struct Client {
+    pub logins: Arc<LoginChecker>,
+    pub remote: SocketAddr,
+    /// Its TLS certificate, if a login module reads certificates.
+    pub certificate: Option<Arc<Certificate>>,
+}
+
+impl Host for Client {
+    fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>> {
+        let certificate = self.certificate.clone();
+        let applicant = Applicant {
+            credentials,
+            certificate,
+        };
+        Box::pin(self.logins.identify(applicant))
+    }
+
+    fn admitted(&self, identity: &Identity) {
+        let roles: Vec<&str> = identity.roles.iter().map(String::as_str).collect();
+        let (user, roles, remote) = (&identity.user, roles.join(","), self.remote);
+        let text = format!(
+            "AMQ601715: User {user}({roles})@{remote} successfully authenticated on connection web"
+        );
+        Line::audit(AuditLogger::Resource, text).log();
+    }
+
+    fn refused<'a>(&'a self, user: Option<&'a str>, reason: &'a str) -> Pending<'a, ()> {
+        let user = user.or(self.certificate.as_deref().map(Certificate::subject));
+        let user: String = user
+            .unwrap_or("anonymous")
+            .chars()
+            .take(LOGGED_NAME_MAX)
+            .collect();
+        let remote = self.remote;
+        let text = format!(
+            "AMQ601716: User {user}@{remote} failed authentication on connection web, reason: {reason}"
+        );
+        Line::audit(AuditLogger::Resource, text).log();
+        Box::pin(tokio::time::sleep(self.logins.failure_delay()))
+    }
+
+    fn random(&self) -> Option<u128> {
+        entropy::bytes().map(u128::from_ne_bytes).ok()
+    }
+}
