@@ -7,7 +7,7 @@ subject! {
     LOCK_REQUEST_FAILED = HIND5201, Warn,
         meaning: "A request to ZooKeeper, etcd, Kubernetes or the lock folder failed. The lock cannot be taken or renewed \
             until a retry succeeds. Each cause is logged once a minute.",
-        action: "Correct the cause that the line names, and see [Arbiters](ha-arbiters.md).";
+        action: "Correct the cause that the line names, and see [Arbiters](../guides/ha-arbiters.md).";
     VOTE_NOT_STORED = HIND5202, Error,
         meaning: "The broker cannot store its vote on another pair, and no longer votes. It still serves its own clients.",
         action: "Check the disk, then restart the broker.";
@@ -23,5 +23,5 @@ subject! {
     POD_LABEL_FAILED = HIND5206, Warn,
         meaning: "The label `hind/role` of a pod cannot be set, so the Service may lead clients to the wrong broker. The \
             broker retries, and logs this once a minute.",
-        action: "Correct the cause that the line names, and see [Kubernetes](kubernetes.md).";
+        action: "Correct the cause that the line names, and see [Kubernetes](../getting-started/kubernetes.md).";
 }

@@ -14,12 +14,12 @@ subject! {
         action: "Check the disk or the file server, then start the broker again.";
     INITIALISATION_FAILED = AMQ224000, Error,
         meaning: "The journal is damaged or was not written by Hind. The broker does not start.",
-        action: "Follow the advice in the line, and see [Recovery](recovery.md).";
+        action: "Follow the advice in the line, and see [Recovery](../guides/recovery.md).";
     TORN_TAIL = HIND4001, Warn,
         meaning: "The journal ended in an incomplete write, which was removed.",
         action: "Nothing after a crash or power failure. Otherwise check the disk.";
     LATE_TAIL = HIND4002, Warn,
-        meaning: "A broker wrote to the shared store after it had [lost the lock](ha.md#when-the-lock-is-lost). Those \
+        meaning: "A broker wrote to the shared store after it had [lost the lock](../guides/ha.md#when-the-lock-is-lost). Those \
             records are not applied.",
         action: "Delete the copy that the line names when you no longer need it.";
     SHARED_STORE_FAILED = HIND4003, Error,

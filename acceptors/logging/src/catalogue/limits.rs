@@ -11,7 +11,7 @@ subject! {
         action: "Check the disk. Delete the file when you no longer need it.";
     PAGE_DAMAGED = AMQ222033, Error,
         meaning: "Part of a page file cannot be read. The line gives the number of lost messages.",
-        action: "Check the disk, and see [Recovery](recovery.md).";
+        action: "Check the disk, and see [Recovery](../guides/recovery.md).";
     PAGING_STARTED = AMQ222038, Info,
         meaning: "An address is full, and new messages are paged to disk.";
     ADDRESS_DROPPING = AMQ222039, Warn,

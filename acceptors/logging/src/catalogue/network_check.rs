@@ -5,7 +5,7 @@ subject! {
     "Network check";
 
     FAILOVER_OFF = HIND5301, Warn,
-        meaning: "[Failover by network check](ha.md#failover-by-network-check) is off, because the peer has no check, \
+        meaning: "[Failover by network check](../guides/ha.md#failover-by-network-check) is off, because the peer has no check, \
             sets `isolation-policy` or is an older version. The policy `safe` applies.",
         action: "Give both brokers the same version and a network check.";
     FAILED_ON_ACTIVE = HIND5302, Warn,
@@ -18,7 +18,7 @@ subject! {
     HEALTHY = AMQ201000, Info,
         meaning: "The network check passes again, and the broker starts.";
     UNHEALTHY = AMQ201001, Warn,
-        meaning: "No address or URL of the [network check](ha-arbiters.md#network-pinger) answers. The broker stops \
+        meaning: "No address or URL of the [network check](../guides/ha-arbiters.md#network-pinger) answers. The broker stops \
             serving until one does.",
         action: "Check this host's network, and the checked hosts.";
     LOOPBACK_IGNORED = AMQ202001, Warn,

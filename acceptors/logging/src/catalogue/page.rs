@@ -19,7 +19,7 @@ An event that Artemis also logs has Artemis's `AMQ` id and key words. The others
 releases, while the text after it may change, so match alerts on the id. With `--log-format json` it is also the field `id`.
 
 The tables include the INFO lines that have an id. Lines of libraries, such as the ZooKeeper client, have none, and the
-[audit log](security.md#audit-log) has its own. [Configuration](configuration.md#logging) covers levels and files.
+[audit log](../guides/security.md#audit-log) has its own. [Configuration](configuration.md#logging) covers levels and files.
 ";
 
 fn page() -> String {

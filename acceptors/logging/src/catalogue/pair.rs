@@ -36,21 +36,21 @@ subject! {
     DATA_SET_ASIDE = AMQ222162, Warn,
         meaning: "Data of this broker is moved to `oldreplica.N` before it replicates the active broker. The level is \
             WARN only if that data may hold acknowledged messages that were not merged, and otherwise INFO.",
-        action: "After a warning, see [Recovery](recovery.md#a-replicated-pair) for how to read the directory, and delete \
+        action: "After a warning, see [Recovery](../guides/recovery.md#a-replicated-pair) for how to read the directory, and delete \
             it when you no longer need it.";
     SPLIT_BRAIN = AMQ222294, Warn,
-        meaning: "Both brokers of the pair were active. This one stops serving, and [merges](ha.md#split-brain-and-merge) \
+        meaning: "Both brokers of the pair were active. This one stops serving, and [merges](../guides/ha.md#split-brain-and-merge) \
             its messages into the other.",
-        action: "Expect some messages to be delivered twice. An [arbiter](ha-arbiters.md) prevents split brain.";
+        action: "Expect some messages to be delivered twice. An [arbiter](../guides/ha-arbiters.md) prevents split brain.";
     WAITING_FOR_PEER = HIND5001, Warn,
         meaning: "The broker does not activate, because its peer may hold newer messages.",
-        action: "Start the peer. If it is [gone for good](ha.md#when-the-peer-is-gone-for-good), run `artemis activation \
+        action: "Start the peer. If it is [gone for good](../guides/ha.md#when-the-peer-is-gone-for-good), run `artemis activation \
             force`.";
     NO_FAILOVER = HIND5002, Warn,
         meaning: "The active broker is unreachable, but may still be running. This broker stays passive to avoid split \
             brain.",
         action: "Restore the network or the host. If the active broker is down, run `artemis activation force`. An \
-            [arbiter](ha-arbiters.md) makes this failover automatic.";
+            [arbiter](../guides/ha-arbiters.md) makes this failover automatic.";
     ACTIVATION_FORCED = HIND5003, Warn,
         meaning: "`activation force` took effect. Messages that only the peer acknowledged are unavailable until it \
             returns.",
@@ -75,7 +75,7 @@ subject! {
         action: "Start the primary, or run `artemis activation force`.";
     MERGE_INCOMPLETE = HIND5009, Warn,
         meaning: "The merge after a split brain left out messages that cannot be read. They stay in `oldreplica.N`.",
-        action: "Check the disk, and see [Recovery](recovery.md#a-replicated-pair).";
+        action: "Check the disk, and see [Recovery](../guides/recovery.md#a-replicated-pair).";
     QUORUM_UNAVAILABLE = HIND5010, Warn,
         meaning: "The arbiter does not answer: the witness, a majority of the voters, or the lock manager. If a broker of \
             the pair fails now, the pair may stop serving.",

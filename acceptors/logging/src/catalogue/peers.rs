@@ -20,7 +20,7 @@ subject! {
             restrict who can reach the acceptor.";
     VERSION_MISMATCH = HIND5103, Warn,
         meaning: "Another broker uses a different version of the replication protocol, so the two cannot form a pair.",
-        action: "Run [compatible releases](upgrading.md) on both.";
+        action: "Run [compatible releases](../guides/upgrading.md) on both.";
     PEER_ADDRESS_UNREACHABLE = HIND5104, Warn,
         meaning: "The address that the peer announces cannot be reached from this broker. Without an arbiter, a crash of \
             the peer may not lead to a failover.",
