@@ -12,7 +12,6 @@ mkdir -p "$cache"
 python="$cache/venv/bin/python"
 artemis_version=2.44.0
 artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
-shared="../shared"
 
 export CARGO_TERM_COLOR=never PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
 export NODE_PATH="$cache/node/node_modules" HIND_INTEROP_TARGET_DIR="$cache/interop-target" PATH="$PATH:/usr/sbin"
@@ -70,15 +69,14 @@ unpack_artemis() {
 
 # Maven's local repository is not safe for concurrent downloads, so everything is fetched before the suites start.
 install_java() {
-    local entry
+    local profile
     needs java mvn "$python"
     cached artemis "$artemis_version" unpack_artemis org.apache.activemq "$artemis_version"
-    # jms:jakarta is Artemis's client 2.57, which the HA suites use too.
-    for entry in jms:old jms:jakarta jms:hornetq amqp_jms:jakarta; do
-        maven --file "conformance/interop/${entry%:*}/pom.xml" --activate-profiles "${entry#*:}" dependency:resolve
+    # jakarta is Artemis's client 2.57, which the HA suites use too.
+    for profile in old jakarta hornetq qpid-jakarta matrix; do
+        maven --file conformance/interop/protocols/jms/pom.xml --activate-profiles "$profile" dependency:resolve
     done
-    maven --file conformance/interop/zookeeper/pom.xml dependency:resolve
-    if [[ -d $shared/interop/java ]]; then maven --file "$shared/interop/java/pom.xml" dependency:resolve; fi
+    maven --file conformance/interop/arbiters/pom.xml dependency:resolve
     # The HA suites run side by side and share these classes.
     (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')
 }
@@ -131,29 +129,6 @@ interop() {
     needs "$python"
     within "${suite_seconds:-900}" "$python" -m pytest "$(cd conformance/interop && realpath "$1")" --hind="${hind:?}" --artemis="$artemis" "${@:2}"
 }
-
-# suite SCRIPT ARGUMENT…: runs one Python suite against the program in $hind.
-suite() {
-    needs "$python"
-    within "${suite_seconds:-900}" "$python" "conformance/interop/$1" --hind "${hind:?}" "${@:2}"
-}
-
-# with PROGRAM,… COMMAND…: runs a command that needs these programs.
-with() {
-    local names
-    IFS=, read -ra names <<<"$1"
-    needs "${names[@]}"
-    "${@:2}"
-}
-
-# with_namespaces KIND COMMAND…: runs a command that makes `net` or `mount` namespaces.
-with_namespaces() {
-    unshare "--$1" true 2>/dev/null || skip "this user may not make $1 namespaces"
-    "${@:2}"
-}
-
-# pairs ARGUMENT…: HA scenarios, with each broker and the clients in a network namespace of their own.
-pairs() { with_namespaces net with ip,mvn suite ha.py --seconds $((${suite_seconds:-900} - 50)) "$@"; }
 
 # The first seed of each kind of simulation beside the plain one; docs/internals/contributing.md lists the kinds.
 seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12000000 13000000 14000000 15000000 16000000

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from lock_services import free_port
 from support.broker import die_with_parent, wait_until
+from support.servers import free_port
 
 PROGRAMS = ["etcd", "kube-apiserver", "kubectl", "openssl"]
 START_SECONDS = 180

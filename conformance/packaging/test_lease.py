@@ -9,10 +9,8 @@ import time
 import pytest
 from api_server import PROGRAMS, ApiServer, KubectlFailure
 
-from arbiter_tls import Locked, locked
+from arbiters.services import Locked, await_lock, await_log, locked, manager
 from conftest import needs
-from ha.arbiter import manager
-from lock_services import await_lock, await_log
 from support.broker import wait_until
 
 SECONDS = 90

@@ -7,10 +7,9 @@ import subprocess
 
 import pytest
 
-from arbiter_tls import Locked, locked
-from ha.arbiter import manager
-from lock_services import EtcdProxy, await_lock, await_log, free_port, run_etcd, self_signed
+from arbiters.services import EtcdProxy, Locked, await_lock, await_log, locked, manager, run_etcd, self_signed
 from support.broker import wait_until
+from support.servers import free_port
 
 pytestmark = pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")
 

@@ -17,10 +17,10 @@ import time
 
 import pytest
 
-from arbiter_tls import Locked, Server, locked
-from ha.arbiter import MEMBER, manager
-from lock_services import free_port, run_etcd
+from arbiters.services import Locked, locked, manager, run_etcd
+from ha.arbiter import MEMBER
 from support.broker import ACTIVE, Broker, Standby, free_offset, wait_until
+from support.servers import Server, free_port
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0,
                                 reason="this user may not make mount namespaces")

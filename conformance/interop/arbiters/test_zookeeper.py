@@ -9,10 +9,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from arbiter_tls import Locked, locked
-from ha.arbiter import PARENT, manager
-from lock_services import await_lock, await_log, free_port, run_zookeeper, self_signed
+from arbiters.services import POM, Locked, await_lock, await_log, locked, manager, run_zookeeper, self_signed
 from support.broker import die_with_parent, wait_until
+from support.servers import free_port
 
 CACHE = Path(os.environ.get("HIND_CI_CACHE") or Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "hind-ci")
 LIBRARIES = next(CACHE.glob("artemis/*/lib"), None)
@@ -39,7 +38,7 @@ def server(tmp_path_factory):
 @pytest.fixture(scope="module")
 def artemis(server):
     """A function that gives ArtemisLock.java a command and returns its result."""
-    words = ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", f"{LIBRARIES}/*", PARENT.with_name("ArtemisLock.java")]
+    words = ["java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-cp", f"{LIBRARIES}/*", POM.with_name("ArtemisLock.java")]
     with subprocess.Popen([*words, server.plain, server.locks], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                           preexec_fn=die_with_parent) as process:
 

@@ -8,8 +8,9 @@ import sys
 from pathlib import Path
 
 from clustering.site import Site
-from ha.node import PASSWORD, USER, Node
-from ha.programs import INTEROP
+from ha.node import Node
+from support.broker import PASSWORD, USER
+from support.paths import INTEROP
 
 CLIENT_ACCEPTORS = ("amqp", "mqtt", "stomp")
 MAIN_PORT = 61616

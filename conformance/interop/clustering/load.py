@@ -14,8 +14,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from ha.amqp_link import AmqpLink
-from ha.link import Broken
-from ha.load import Route
+from ha.link import Broken, Route
 from ha.mqtt_link import MqttLink
 from ha.records import Records
 from ha.stomp_link import StompLink
@@ -43,16 +42,8 @@ def subscription(topic: str) -> str:
 class Consumer(StompLink):
     """Delivers each body together with the broker's id of its message."""
 
-    def __init__(self, host: str, stream: str, on_message: Callable[[str, str], None]) -> None:
-        super().__init__(host, stream, on_message=on_message)
-        inbox = self.connection.get_listener(stream)
-        acknowledge = inbox.on_message
-
-        def with_id(frame: Any) -> None:
-            frame.body = f"{frame.headers['message-id']} {frame.body[:100]}"
-            acknowledge(frame)
-
-        inbox.on_message = with_id
+    def arrived(self, frame: Any) -> None:
+        self.on_message(self.host, f"{frame.headers['message-id']} {frame.body[:100].decode()}")
 
     def open(self, stream: Stream) -> None:
         is_topic = stream.protocol == "mqtt"
@@ -66,7 +57,7 @@ class Load:
         self.records = records
         self.produced, self.consumed = threading.Event(), threading.Event()
 
-    def route(self, stream: Stream) -> Route:
+    def route(self, stream: Stream) -> Route[Any]:
         if stream.protocol == "amqp":
             return Route(AmqpLink, [",".join(stream.producer_hosts)], self.produced)
         return Route(MqttLink if stream.protocol == "mqtt" else StompLink, stream.producer_hosts, self.produced)
@@ -94,7 +85,8 @@ class Load:
             if int(number) != PROBE:
                 self.records.got(name, int(number), message_id)
 
-        route, link = Route(Consumer, stream.consumer_hosts, self.consumed), None
+        route = Route(Consumer, stream.consumer_hosts, self.consumed)
+        link: Any = None
         while not self.consumed.is_set():
             try:
                 if link is None:

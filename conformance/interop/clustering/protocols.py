@@ -10,11 +10,9 @@ from pathlib import Path
 from typing import Any, ClassVar, Literal
 
 from jpype import JArray, JByte
-from paho.mqtt.client import Client as MqttClient
-from paho.mqtt.client import MQTTMessage, MQTTv5
-from paho.mqtt.enums import CallbackAPIVersion
 
 from differential.jvm import java_class
+from support import paho
 from support.broker import PASSWORD, USER, Broker
 from support.stomp_py import Client, text
 
@@ -120,49 +118,31 @@ class Stomp:
 
 class Mqtt:
     def __init__(self, node: Broker) -> None:
-        self.node, self.clients = node, list[MqttClient]()
-        self.publisher = self.connect(None, queue.Queue(), is_durable=False)
+        self.node, self.clients = node, list[paho.Mqtt]()
+        self.publisher = self.connect(uuid.uuid4().hex, is_durable=False)
 
-    def connect(self, topic_filter: str | None, arrived: queue.Queue[MQTTMessage], is_durable: bool) -> MqttClient:
-        replies = queue.Queue[None]()
-        if is_durable:
-            client = MqttClient(CallbackAPIVersion.VERSION2, uuid.uuid4().hex, clean_session=False)
-        else:
-            client = MqttClient(CallbackAPIVersion.VERSION2, uuid.uuid4().hex, protocol=MQTTv5)
-        client.on_connect = client.on_subscribe = lambda *_: replies.put(None)
-        client.on_message = lambda _client, _user, message: arrived.put(message)
-        client.username_pw_set(USER, PASSWORD)
-        client.connect(self.node.host, self.node.port("mqtt"))
-        client.loop_start()
-        self.clients.append(client)
-        replies.get(timeout=SECONDS)
-        if topic_filter:
-            client.subscribe(topic_filter, qos=1)
-            replies.get(timeout=SECONDS)
-        return client
+    def connect(self, name: str, is_durable: bool) -> paho.Mqtt:
+        self.clients.append(paho.Mqtt(self.node.port("mqtt"), name, "3.1.1" if is_durable else "5", clean=not is_durable))
+        return self.clients[-1]
 
     def publish(self, topic: str, body: str) -> None:
-        self.publisher.publish(topic.replace(".", "/"), body, qos=1).wait_for_publish(SECONDS)
+        self.publisher.publish(topic.replace(".", "/"), body)
 
     def subscribe(self, topic: str, kind: Kind) -> Receive:
-        topic, arrived = topic.replace(".", "/"), queue.Queue[MQTTMessage]()
-        is_offline = kind == "durable"
-        client = self.connect({"wildcard": f"{topic}/+/#", "shared": f"$share/all/{topic}"}.get(kind, topic), arrived, is_offline)
+        topic, name, is_offline = topic.replace(".", "/"), uuid.uuid4().hex, kind == "durable"
+        client = self.connect(name, is_offline)
+        client.subscribe({"wildcard": f"{topic}/+/#", "shared": f"$share/all/{topic}"}.get(kind, topic))
         if is_offline:
-            client.disconnect()
-            client.loop_stop()
+            client.close()
 
         def receive(seconds: float) -> str:
-            nonlocal is_offline
+            nonlocal client, is_offline
             if is_offline:
-                is_offline = False
-                client.reconnect()
-                client.loop_start()
-            return arrived.get(timeout=seconds).payload.decode()
+                client, is_offline = self.connect(name, is_durable=True), False
+            return client.message(seconds).payload.decode()
 
         return receive
 
     def close(self) -> None:
         for client in self.clients:
-            client.disconnect()
-            client.loop_stop()
+            client.close()

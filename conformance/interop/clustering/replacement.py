@@ -31,7 +31,7 @@ def scales_down(xml: str) -> str:
 def play(site: Site, hind: Path, artemis: Path, drains: bool) -> None:
     def start(program: Path, name: str) -> Node:
         node = site.create(program, name, MEMBERS, [], changes(scales_down, subscriptions(["mqtt.flow"])))
-        node.start()
+        node.launch()
         return node
 
     def joined(node: Node) -> None:
@@ -43,12 +43,12 @@ def play(site: Site, hind: Path, artemis: Path, drains: bool) -> None:
         for _ in range(ATTEMPTS):
             if drains:
                 drain(site, hind, node)
-            node.terminate()
+            node.stop(120)
             if node.says(SCALED_DOWN):
                 return
             assert node.says(TARGET_NOT_IN_TOPOLOGY), f"{node.name} stopped without a scale-down"
             print(f"    Artemis on {node.name} failed before its scale-down, and starts again")
-            node.start()
+            node.launch()
             joined(node)
         raise AssertionError(f"{node.name} did not scale down in {ATTEMPTS} attempts")
 

@@ -9,9 +9,8 @@ from clustering.clients import Clients
 from clustering.load import Stream, subscription
 from ha.network import Network, address
 from ha.node import Node
-from support.broker import address_setting, changes, wait_until
+from support.broker import Change, address_setting, changes, wait_until
 
-Change = Callable[[str], str]
 STEP_SECONDS = 120
 
 
@@ -39,12 +38,10 @@ class Site:
 
     def create(self, program: Path, name: str, members: list[str], flags: list[str], change: Change) -> Node:
         """A broker as `create` writes it for a static cluster, with redistribution. It replaces an earlier one of this name."""
-        node = Node(self.network, name, program, self.folder)
         others = ",".join(f"tcp://{address(other)}:61616" for other in members if other != name)
-        node.kind = ["--clustered", "--static-cluster", others, *flags]
-        node.create(backup=False)
+        flags = ["--clustered", "--static-cluster", others, *flags]
         redistributes = changes(*(address_setting(match, redistribution_delay=0) for match in ["*.flow", "*.hold"]))
-        node.reset(node.log, changes(redistributes, change))
+        node = Node(self.network, name, program, self.folder, flags, changes(redistributes, change))
         self.nodes.append(node)
         return node
 
@@ -73,4 +70,4 @@ class Site:
         if self.clients:
             self.clients.programs.end()
         for node in self.nodes:
-            node.kill()
+            node.end()

@@ -4,15 +4,15 @@
 import subprocess
 from pathlib import Path
 
-from cluster import MEMBER, offsets
-from support.broker import PASSWORD, USER, acceptor_parameters, wait_until
+from clustering.members import MEMBER
+from support.broker import PASSWORD, USER, acceptor_parameters, free_offsets, wait_until
 
 SECONDS = 60
 PROGRAM = Path(__file__).resolve().parents[1] / "clustering" / "Balancing.java"
 
 
 def test_clients_spread_over_the_nodes_and_survive_the_one_in_their_url(start_broker, artemis):
-    places = offsets(2)
+    places = free_offsets(2)
     informs = acceptor_parameters("artemis", updateClusterClients="true", rebalanceClusterClients="true")
     first, second = (start_broker(create_flags=[*MEMBER, "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"], offset=own, configure=informs)
                      for own, other in [places, places[::-1]])

@@ -13,8 +13,8 @@ from paho.mqtt.properties import Properties
 from proton import Message
 from proton.utils import BlockingConnection
 
-from amqp_proton.client import Capability
 from support.broker import PASSWORD, USER, Broker, address_setting, changes, free_offset, wait_until
+from support.qpid_proton import Capability
 from support.stomp_py import Client, text
 
 SECONDS = 30

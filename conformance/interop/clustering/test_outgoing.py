@@ -7,8 +7,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import MEMBER, offsets
-from support.broker import PASSWORD, USER, Broker, Standby, acceptor_parameters, changes, core_settings, wait_until
+from clustering.members import MEMBER
+from support.broker import PASSWORD, USER, Broker, Standby, acceptor_parameters, changes, core_settings, free_offsets, wait_until
 from support.stomp_py import Client, over_stomp
 
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
@@ -36,7 +36,7 @@ def static(*others):
 
 
 def start_pair(start_broker, configure=None):
-    first, second = offsets(2)
+    first, second = free_offsets(2)
     primary = start_broker(Broker, create_flags=["--replicated", *MEMBER[1:], *static(second)], offset=first, configure=configure)
     flags = ["--replicated", "--backup", *MEMBER[1:], *static(first)]
     backup = start_broker(Standby, create_flags=flags, offset=second, configure=configure)
@@ -61,7 +61,7 @@ def send(broker, body):
 
 
 def test_two_backlogged_brokers_forward_to_each_other(hind, start_broker):
-    places = offsets(2)
+    places = free_offsets(2)
     # So little memory stops the reading of clients at a backlog of 1 MiB, and without a window the bridges fill their sockets.
     unlimited = changes(queues("in"), bridge("<producer-window-size>-1</producer-window-size>"), core_settings(global_max_size="8MB"))
     brokers = [start_broker(offset=own, configure=changes(unlimited, target_at(f"tcp://127.0.0.1:{61616 + other}")))
@@ -124,7 +124,7 @@ def test_a_node_that_knows_only_the_backup_of_a_pair_follows_the_pair_through_fa
 
 
 def test_brokers_and_a_bridge_find_each_other_by_broadcasts(start_broker):
-    places = offsets(2)
+    places = free_offsets(2)
     udp = f"<local-bind-address>127.0.0.1</local-bind-address><group-address>231.7.7.7</group-address><group-port>{61616 + places[0]}</group-port>"
     reference = '<discovery-group-ref discovery-group-name="all"/>'
     discovered = changes(

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from clustering.load import Stream
 from clustering.site import Site, group_name, subscriptions
 from ha.network import CLUSTER_HOSTS
-from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, TAKES_OVER, Node
+from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, TAKES_OVER, Node, kill_together
 from support.broker import changes
 
 SIX_VOTERS = "these brokers vote.*(?::.*){7}"
@@ -43,7 +43,7 @@ class ThreePairs:
 
     def play(self, jms: list[str]) -> None:
         for node in [*self.primaries, *self.backups]:
-            node.start()
+            node.launch()
         self.site.wait(lambda: all(node.moments(SIX_VOTERS) for node in self.primaries), "six brokers vote")
         self.wait_until_whole()
         north, east, south = (pair.hosts for pair in self.pairs)
@@ -70,30 +70,28 @@ class ThreePairs:
 
     def rolling_restart(self) -> None:
         for node in [*self.primaries, *self.backups]:
-            node.terminate()
+            node.stop(120)
             self.site.served(f"SIGTERM of {node.name}")
-            node.start()
+            node.launch()
             self.recovered(f"start of {node.name}")
 
     def full_stop(self, first: list[Node], second: list[Node], order: str) -> None:
         for node in [*first, *second]:
-            node.terminate()
+            node.stop(120)
         for node in [*first, *second]:
-            node.start()
+            node.launch()
         self.recovered(f"stop and start of all, {order}")
 
     def kills(self) -> None:
         for node in self.primaries:
-            node.kill()
+            node.end()
             self.site.served(f"kill -9 of {node.name}")
-            node.start()
+            node.launch()
             self.recovered(f"start of {node.name}")
         for nodes, what in [(list(self.pairs[1]), "a pair"), ([*self.primaries, *self.backups], "all")]:
+            kill_together(*nodes)
             for node in nodes:
-                node.kill(wait=False)
-            for node in nodes:
-                node.kill()
-                node.start()
+                node.launch()
             self.recovered(f"kill -9 and start of {what}")
 
     def partitions(self) -> None:

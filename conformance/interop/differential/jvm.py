@@ -1,20 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """A JVM in this process, for Artemis's Core client and ActiveMQ Classic's."""
 
+import faulthandler
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 import jpype
+import jpype.config
 
 from differential.part import Run
 from support.broker import PASSWORD, USER
 
-FLAGS = ["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF", "-Dlog4j2.statusLoggerLevel=OFF"]
+# -Xrs leaves SIGTERM to the suite.
+FLAGS = ["-Xmx512m", "-Xrs", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dlog4j2.level=OFF", "-Dlog4j2.statusLoggerLevel=OFF"]
 
 
 def java_class(jars: Path, name: str) -> Any:
     if not jpype.isJVMStarted():
+        # The JVM handles SIGSEGV itself, and pytest would remove that handler at its end together with its own.
+        faulthandler.disable()
+        # At the exit the JVM would wait for the threads of clients whose broker was killed.
+        jpype.config.destroy_jvm = False
         jpype.startJVM(*FLAGS, classpath=sorted(map(str, jars.glob("*.jar"))), convertStrings=True)
     return jpype.JClass(name)
 

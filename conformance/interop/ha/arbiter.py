@@ -1,65 +1,64 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The third party that a pair asks who may serve: a witness, three other brokers, servers of ZooKeeper or of etcd, or locks in a folder that both see."""
+"""The arbiters of a pair: a witness, other brokers, servers of ZooKeeper or etcd, or locks in a folder that both see."""
 
 import re
 import shutil
-import signal
 import subprocess
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from support.broker import die_with_parent, wait_until
-
-from .network import address
+from arbiters.services import manager, zookeeper_class_path
+from ha.network import Network, address
+from ha.node import Node
+from support.broker import wait_until
+from support.maven import JAVA
+from support.servers import Server
 
 HOST, PORT = "witness", 7000
-PARENT = Path(__file__).resolve().parents[1] / "zookeeper" / "pom.xml"
-JARS = Path(__file__).resolve().parents[3] / "target" / "interop-zookeeper"
 SERVERS = range(3)
 MEMBER = ["--cluster-user", "pair", "--cluster-password", "pair-secret"]
 
 
-class Processes:
+class Arbiter(ABC):
+    """`policy` goes into the replication policy of both brokers, and `connector` into their connectors."""
+
+    policy = connector = ""
+
+    @abstractmethod
+    def start(self) -> None: ...
+
+    @abstractmethod
+    def kill(self) -> None: ...
+
+    def agree(self, a: Node, b: Node) -> None:  # noqa: B027 - most arbiters need nothing
+        """Waits for whatever the pair has to find out before it relies on the arbiter."""
+
+
+class Processes(Arbiter):
     """On the arbiter's host; all are killed and started together."""
 
-    connector = ""
-
-    def __init__(self, network, home, name):
+    def __init__(self, network: Network, home: Path, name: str) -> None:
         self.network, self.folder, self.log = network, home / name, home / f"{name}.log"
         self.folder.mkdir(parents=True, exist_ok=True)
-        self.processes = []
+        self.servers: list[Server] = []
 
-    def agree(self, a, b):
-        """Whatever the pair has to find out before it relies on it."""
+    def run(self, words: Sequence[object]) -> None:
+        self.servers.append(Server(self.log, self.network.command(HOST, words)))
 
-    def run(self, words, **more):
-        with self.log.open("ab") as log:
-            self.processes.append(subprocess.Popen(
-                self.network.command(HOST, words), stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
-                start_new_session=True, preexec_fn=die_with_parent, **more))
+    def kill(self) -> None:
+        for server in self.servers:
+            server.process.kill()
+        while self.servers:
+            self.servers.pop().process.wait(30)
 
-    def kill(self):
-        kill_all(self.processes)
-        self.processes = []
+    def kill_one(self) -> None:
+        """The first of several: the others are still a majority."""
+        self.servers[0].process.kill()
+        self.servers[0].process.wait(30)
 
-    def kill_one(self):
-        """The first of several: the others still are the most."""
-        kill_all(self.processes[:1])
-
-    def said(self, text):
+    def said(self, text: bytes) -> bool:
         return text in self.log.read_bytes()
-
-
-def kill_all(processes):
-    for process in processes:
-        if process.poll() is None:
-            process.send_signal(signal.SIGKILL)
-    for process in processes:
-        process.wait(30)
-
-
-def manager(name, **properties):
-    properties = "".join(f'<property key="{key.replace("_", "-")}" value="{value}"/>' for key, value in properties.items())
-    return f"<manager><class-name>{name}</class-name><properties>{properties}</properties></manager>"
 
 
 class Witness(Processes):
@@ -68,11 +67,11 @@ class Witness(Processes):
     policy = f"<witness>{HOST}</witness>"
     connector = f'<connector name="{HOST}">tcp://{address(HOST)}:{PORT}</connector>'
 
-    def __init__(self, network, program, home):
+    def __init__(self, network: Network, program: Path, home: Path) -> None:
         super().__init__(network, home, "witness")
         self.program = program
 
-    def start(self):
+    def start(self) -> None:
         self.log.write_bytes(b"")
         self.run([self.program, "witness", "--listen", f"{address(HOST)}:{PORT}", "--data", self.folder,
                   "--cluster-user", "pair", "--cluster-password", "pair-secret"])
@@ -82,18 +81,18 @@ class Witness(Processes):
 class Voters(Processes):
     """Three brokers that belong to no pair, named by this one as those who vote on it."""
 
-    kinds = [[]] * 3
+    kinds: list[list[str]] = [[]] * 3
     policy = "".join(f"<witness>voter-{number}</witness>" for number in SERVERS)
     connector = "".join(f'<connector name="voter-{number}">tcp://{address(HOST)}:{PORT + number}</connector>' for number in SERVERS)
 
-    def __init__(self, network, program, home):
+    def __init__(self, network: Network, program: Path, home: Path) -> None:
         super().__init__(network, home, "voters")
         for number, kind in enumerate(self.kinds):
             instance = self.folder / str(number)
             shutil.rmtree(instance, ignore_errors=True)
-            words = [program, "create", instance, "--silent", "--user", "a", "--password", "a", "--allow-anonymous", "--no-web", "--no-autotune",
-                     "--nio", "--host", address(HOST), "--default-port", PORT + number, "--no-amqp-acceptor", "--no-hornetq-acceptor",
-                     "--no-mqtt-acceptor", "--no-stomp-acceptor", *kind]
+            words = [program, "create", instance, "--silent", "--user", "a", "--password", "a", "--allow-anonymous", "--no-web",
+                     "--no-autotune", "--nio", "--host", address(HOST), "--default-port", PORT + number, "--no-amqp-acceptor",
+                     "--no-hornetq-acceptor", "--no-mqtt-acceptor", "--no-stomp-acceptor", *kind]
             subprocess.run(list(map(str, words)), check=True, stdout=subprocess.DEVNULL, timeout=180)
             configuration = instance / "etc" / "broker.xml"
             xml = configuration.read_text(encoding="utf-8")
@@ -105,7 +104,7 @@ class Voters(Processes):
             xml = re.sub("<(primary|backup)>", rf"\g<0><group-name>pair-{number // 2}</group-name>", xml)
             configuration.write_text(xml, encoding="utf-8")
 
-    def start(self):
+    def start(self) -> None:
         self.log.write_bytes(b"")
         for number in range(len(self.kinds)):
             self.run([self.folder / str(number) / "bin" / "artemis", "run"])
@@ -119,12 +118,13 @@ class Cluster(Voters):
     kinds = [["--clustered", *MEMBER]] * 3
     policy = connector = ""
 
-    def agree(self, a, b):
+    def agree(self, a: Node, b: Node) -> None:
         """The pair knows all who vote, itself included, and is whole."""
-        def agreed():
+        def agreed() -> bool:
             votes = re.findall("these brokers vote .*", a.log.read_text(encoding="utf-8"))
             since = a.moments("these brokers vote")
-            return votes and votes[-1].count(":") == len(self.kinds) + 3 and max(b.moments(b.standing_by), default=0) > since[-1]
+            knows_all = bool(votes) and votes[-1].count(":") == len(self.kinds) + 3
+            return knows_all and max(b.moments(b.standing_by), default=0) > since[-1]
         wait_until(agreed, 60, "the cluster votes on the pair", pause=0.1)
 
 
@@ -140,13 +140,11 @@ class ZooKeeper(Processes):
     policy = manager("org.apache.activemq.artemis.lockmanager.zookeeper.CuratorDistributedLockManager",
                      connect_string=",".join(f"{address(HOST)}:{2181 + number}" for number in SERVERS), namespace="hind", session_ms=4000)
 
-    def __init__(self, network, _program, home):
+    def __init__(self, network: Network, _program: Path, home: Path) -> None:
         super().__init__(network, home, "zookeeper")
-        if not list(JARS.glob("zookeeper-3*.jar")):
-            subprocess.run(["mvn", "-q", "-B", "-f", PARENT, f"-DoutputDirectory={JARS}", "dependency:copy-dependencies"],
-                           check=True, timeout=900, stdin=subprocess.DEVNULL)
+        self.class_path = zookeeper_class_path()
 
-    def start(self):
+    def start(self) -> None:
         self.log.write_bytes(b"")
         servers = "".join(f"server.{number}={address(HOST)}:{2888 + number}:{3888 + number}\n" for number in SERVERS)
         for number in SERVERS:
@@ -156,11 +154,11 @@ class ZooKeeper(Processes):
             settings = self.folder / f"{number}.cfg"
             settings.write_text(f"tickTime=500\ninitLimit=10\nsyncLimit=4\nadmin.enableServer=false\ndataDir={data}\n"
                                 f"clientPortAddress={address(HOST)}\nclientPort={2181 + number}\n{servers}", encoding="utf-8")
-            self.run(["java", "-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*",
+            self.run([*JAVA, "-Xmx64m", "-cp", self.class_path,
                       "org.apache.zookeeper.server.quorum.QuorumPeerMain", settings])
         wait_until(self.answers, 60, "ZooKeeper has a leader", pause=0.2)
 
-    def answers(self):
+    def answers(self) -> bool:
         return self.said(b"LEADING - LEADER ELECTION TOOK") or self.said(b"FOLLOWING - LEADER ELECTION TOOK")
 
 
@@ -175,12 +173,10 @@ class Etcd(Processes):
 
     policy = manager("etcd", endpoints=",".join(f"{address(HOST)}:{2379 + 10 * number}" for number in SERVERS), lease_ttl=2)
 
-    def __init__(self, network, _program, home):
+    def __init__(self, network: Network, _program: Path, home: Path) -> None:
         super().__init__(network, home, "etcd")
-        if not shutil.which("etcd"):
-            raise SystemExit("no etcd on the path (Debian: etcd-server)")
 
-    def start(self):
+    def start(self) -> None:
         self.log.write_bytes(b"")
         cluster = ",".join(f"e{number}=http://{address(HOST)}:{2380 + 10 * number}" for number in SERVERS)
         for number in SERVERS:
@@ -197,29 +193,24 @@ class PatientEtcd(Etcd):
     policy = Etcd.policy.replace('<property key="lease-ttl" value="2"/>', "")
 
 
-class Files:
+class Files(Arbiter):
     """Locks of the file system."""
 
-    connector = ""
-
-    def agree(self, a, b):
-        """The folder is there."""
-
-    def __init__(self, _network, _program, home):
+    def __init__(self, _network: Network, _program: Path, home: Path) -> None:
         self.folder = home / "locks"
         self.policy = manager("org.apache.activemq.artemis.lockmanager.file.FileBasedLockManager", locks_folder=self.folder)
 
-    def start(self):
+    def start(self) -> None:
         self.folder.mkdir(exist_ok=True)
 
-    def kill(self):
+    def kill(self) -> None:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
 class FrozenFiles(Files):
     """Locks on a file system of their own, which can be made to hang."""
 
-    def start(self):
+    def start(self) -> None:
         super().start()
         image = self.folder.with_suffix(".image")
         with image.open("wb") as file:
@@ -227,16 +218,16 @@ class FrozenFiles(Files):
         subprocess.run(["mkfs.ext4", "-q", image], check=True, capture_output=True)
         subprocess.run(["mount", "-o", "loop", image, self.folder], check=True)
 
-    def freeze(self, frozen):
+    def freeze(self, frozen: bool) -> None:
         subprocess.run(["fsfreeze", "-f" if frozen else "-u", self.folder], check=True)
 
-    def kill(self):
+    def kill(self) -> None:
         subprocess.run(["fsfreeze", "-u", self.folder], check=False, capture_output=True)
         subprocess.run(["umount", "-l", self.folder], check=False, capture_output=True)
         super().kill()
 
 
-ARBITERS = {
+ARBITERS: dict[str, Callable[[Network, Path, Path], Arbiter]] = {
     "witness": Witness,
     "voters": Voters,
     "cluster": Cluster,

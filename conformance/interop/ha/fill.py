@@ -10,9 +10,11 @@ import threading
 import time
 from typing import NamedTuple
 
-from .load import SILENCE_SECONDS, Route, consume
-from .records import Records
-from .stomp_link import StompLink
+from ha.link import Route
+from ha.load import SILENCE_SECONDS, consume
+from ha.records import Records
+from ha.stomp_link import StompLink
+from ha.watcher import Unanswered
 
 STREAM = "fill"
 WINDOW_BYTES = 16 << 20  # sent and not answered
@@ -20,15 +22,15 @@ READY = "stored"
 
 
 class Fill(NamedTuple):
-    count: int
+    messages: int
     size: int
 
 
-def store(link, records, fill):
+def store(link: StompLink, records: Records, fill: Fill) -> None:
     """Pipelined, because one at a time would take minutes."""
     window = max(1, min(1000, WINDOW_BYTES // fill.size))
-    sent = {}
-    for number in range(fill.count):
+    sent: Unanswered = {}
+    for number in range(fill.messages):
         if len(sent) == window:
             note(link, sent, records)
         receipt = link.post("SEND", STREAM, f"{STREAM} {number} ".ljust(fill.size, "."), **link.SENT)
@@ -37,17 +39,18 @@ def store(link, records, fill):
         note(link, sent, records)
 
 
-def note(link, sent, records):
+def note(link: StompLink, sent: Unanswered, records: Records) -> None:
     number, sent_at = sent.pop(link.answer())
     records.answered(STREAM, number, sent_at, link.host)
 
 
-def main():
+def main() -> None:
     path, count, size, *hosts = sys.argv[1:]
     records = Records(path)
     consumed = threading.Event()
     route = Route(StompLink, hosts, consumed)
     link = route.connect(STREAM)
+    assert link
     store(link, records, Fill(int(count), int(size)))
     link.close()
     print(READY, flush=True)

@@ -14,39 +14,21 @@ import itertools
 import sys
 import threading
 import time
+from collections.abc import Callable
+from typing import Any
 
-from .link import Broken
-from .records import Records
-from .watcher import watch
+from ha.link import Broken, Link, Route
+from ha.records import Records
+from ha.stomp_link import StompLink
+from ha.watcher import watch
 
 BODY_BYTES = 256
-PAUSE_SECONDS = 0.02  # between rounds in which no address served
 SILENCE_SECONDS = 15  # at the end: nothing more will come after this
 
 
-class Route:
-    """The addresses a client knows, tried in turn from the one that served last."""
-
-    def __init__(self, link, hosts, stop):
-        self.link, self.hosts, self.stop = link, list(hosts), stop
-
-    def connect(self, stream, **options):
-        """A link to the first that serves; None when the program is to end."""
-        while not self.stop.is_set():
-            for host in list(self.hosts):
-                try:
-                    made = self.link(host, stream, **options)
-                except Broken:
-                    self.hosts.append(self.hosts.pop(0))
-                    continue
-                return made
-            self.stop.wait(PAUSE_SECONDS)
-        return None
-
-
-def produce(route, stream, records, rate):
+def produce(route: Route[Any], stream: str, records: Records, rate: float) -> None:
     """One message at a time, each with a number of its own: what was not answered is not sent again."""
-    link = None
+    link: Any = None
     due = time.monotonic()
     for number in itertools.count():
         due = max(due + 1 / rate, time.monotonic())
@@ -63,12 +45,12 @@ def produce(route, stream, records, rate):
             records.answered(stream, number, sent_at, link.host)
 
 
-def consume(route, stream, records, options):
-    def record(host, body):
+def consume(route: Route[Any], stream: str, records: Records, options: dict[str, object]) -> None:
+    def record(host: str, body: str) -> None:
         named, number, _ = body.split(" ", 2)
         records.got(named, int(number), host)
 
-    link = None
+    link: Any = None
     while not route.stop.is_set():
         try:
             if link is None:
@@ -81,19 +63,18 @@ def consume(route, stream, records, options):
             link = link.left()
 
 
-def protocol(name, hosts):
+def protocol(name: str, hosts: list[str]) -> tuple[Callable[..., Link], list[str], dict[str, object]]:
     """Its link, the addresses to try it with, and what a consumer's link needs beside."""
     if name == "stomp":
-        from .stomp_link import StompLink
         return StompLink, hosts, {}
     if name == "amqp":
-        from .amqp_link import AmqpLink
+        from ha.amqp_link import AmqpLink
         return AmqpLink, [",".join(hosts)], {}
-    from .mqtt_link import MqttLink
+    from ha.mqtt_link import MqttLink
     return MqttLink, hosts, {"session": True}
 
 
-def main():
+def main() -> None:
     name, path, rate, *hosts = sys.argv[1:]
     link, hosts, consumer_options = protocol(name, hosts)
     records = Records(path)
@@ -101,12 +82,13 @@ def main():
     streams = [f"{name}.flow", f"{name}.hold"]
     watched = {f"{name}.only-{number}": host for number, host in enumerate(hosts)} if name == "stomp" else {}
 
-    def start(work, *arguments):
+    def start(work: Callable[..., None], *arguments: object) -> threading.Thread:
         thread = threading.Thread(target=work, args=arguments, daemon=True)
         thread.start()
         return thread
 
     first = Route(link, hosts, produced).connect(f"{name}.first")
+    assert first
     for stream in [*streams, *watched]:
         first.reserve(stream)
     first.close()

@@ -3,10 +3,10 @@
 
 import sys
 
-from .stomp_link import PORT, StompLink
+from ha.stomp_link import PORT, StompLink
 
 
-def main():
+def main() -> None:
     host, resource, operation, *port = sys.argv[1:]
     # Artemis sends no heart-beats during an operation, and the stop of its STOMP acceptor can take 10 s.
     link = StompLink(host, "manage", heart_beats=False, port=int(port[0]) if port else PORT)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One broker of the pair: an instance on a host of the network, started, stopped, killed, suspended."""
+"""The broker under test on a host of a `Network`, where it has the default ports, and the faults that need such a host."""
 
 import contextlib
 import datetime
@@ -9,90 +9,77 @@ import shutil
 import signal
 import subprocess
 import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
 
-from support.broker import BrokerFailure, die_with_parent, wait_until
+from ha.disk import Disk
+from ha.network import Network, address
+from support.broker import Broker, BrokerFailure, Change, changes, die_with_parent, wait_until
 
-from .network import address
-
-USER = PASSWORD = "a"
 ACTIVE = "Server is now active"  # AMQ221007, or AMQ221010 of a backup over a shared store
 SYNCHRONIZED, ANNOUNCED = "AMQ221024", "AMQ221031"
 STARTING, STOPPED = "AMQ221000", "AMQ221002"
 TAKES_OVER = "AMQ221037"
+CUT_OFF, BACK = "AMQ201001: Network is unhealthy", "AMQ201000: Network is healthy"
 REPLICA_LOST = "AMQ22209[12]"  # it failed, or it stopped
 START_SECONDS = 180  # a JVM on a machine that others use, too
-CREATE = ["--silent", "--user", USER, "--password", PASSWORD, "--allow-anonymous", "--no-web", "--no-autotune",
-          "--nio", "--java-memory", "512M", "--cluster-user", "pair", "--cluster-password", "pair-secret"]
+CREATE = ["--no-web", "--no-autotune", "--nio", "--java-memory", "512M", "--cluster-user", "pair", "--cluster-password", "pair-secret"]
 
 
-class Node:
-    """`name` is its host's name, too. Its log goes on over restarts; waits look only behind a mark in it."""
+def policy(elements: str, connectors: str = "") -> Change:
+    """A change of broker.xml: elements in the policy of a replicated broker, and the connectors that they name."""
+    def change(xml: str) -> str:
+        xml, count = re.subn(r"<replication>\s*<(primary|backup)>", rf"\g<0>{elements}", xml.replace("<backup/>", "<backup></backup>"))
+        assert count, "no <replication> in the XML that `create` wrote"
+        return xml.replace("</connectors>", f"{connectors}</connectors>")
+    return change if elements else changes()
 
-    def __init__(self, network, name, program, home, store=None, isolation=None, arbiter=None):
-        """`store`: the folder that it shares with the other one, instead of replication; `isolation`: its isolation-policy; `arbiter`: whom it asks."""
-        self.network, self.name, self.program = network, name, program
-        self.host = address(name)
-        self.instance = home / name
-        self.data = store or self.instance / "data"
-        self.kind = ["--shared-store", "--failover-on-shutdown", "--data", store] if store else ["--replicated"]
-        self.policy = f"<isolation-policy>{isolation}</isolation-policy>" if isolation else arbiter.policy if arbiter else ""
-        self.connector = arbiter.connector if arbiter else ""
-        self.standing_by = ANNOUNCED if store else SYNCHRONIZED
-        self.log = home / f"{name}.log"
-        self.process = None
-        self.started, self.started_at = 0, 0  # the last start: its moment, and where the log stood
-        self.xml = None
-        self.disk = None  # of its own, where it has one
 
-    def create(self, backup):
-        """As the command line makes it, instead of what an earlier round left; `backup` is the second of the pair."""
+def isolation_policy(name: str | None) -> Change:
+    return policy(f"<isolation-policy>{name}</isolation-policy>" if name else "")
+
+
+class Node(Broker):
+    """Created at once in `folder`, and started by `launch`. `name` is also its host's. Its log goes on over restarts."""
+
+    def __init__(self, network: Network, name: str, program: Path, folder: Path, flags: Sequence[str],
+                 configure: Change | None = None) -> None:
+        super().__init__(program, ["--name", name, *CREATE, *flags], START_SECONDS, offset=0, configure=configure, home=folder / name)
+        self.network, self.name = network, name
+        self.host = self.create_host = address(name)
+        self.standing_by = ANNOUNCED if "--shared-store" in flags else SYNCHRONIZED
+        self.started = 0.0  # the moment of the last launch
+        self.disk: Disk | None = None  # of its own, where it has one
+        # It replaces an earlier broker of this name, whose log it continues.
         shutil.rmtree(self.instance, ignore_errors=True)
-        words = [self.program, "create", self.instance, "--host", self.host, "--name", self.name, *CREATE, *self.kind]
-        made = subprocess.run(self.network.command(self.name, [*words, *(["--backup"] if backup else [])]),
-                              capture_output=True, text=True, timeout=START_SECONDS, check=False)
-        if made.returncode != 0:
-            raise BrokerFailure(f"create ended with {made.returncode}: {made.stdout}{made.stderr}")
-        self.xml = self.configuration().read_text(encoding="utf-8")
-        if self.policy:
-            self.xml = re.sub("<backup/>", "<backup></backup>", self.xml)
-            self.xml, changed = re.subn(r"<replication>\s*<(primary|backup)>", rf"\g<0>{self.policy}", self.xml)
-            self.xml = self.xml.replace("</connectors>", f"{self.connector}</connectors>")
-            if not changed:
-                raise BrokerFailure("no <replication> in the XML that `create` wrote")
-
-    def configuration(self):
-        return self.instance / "etc" / "broker.xml"
-
-    def reset(self, log, change):
-        """As new: no data, a fresh log at `log`, and broker.xml as `create` wrote it but for `change`."""
-        shutil.rmtree(self.data, ignore_errors=True)
-        self.data.mkdir()
-        self.configuration().write_text(change(self.xml), encoding="utf-8")
-        self.log = log
+        self.home.mkdir(exist_ok=True)
         self.log.touch()
+        self.create()
+        (self.instance / "data").mkdir(exist_ok=True)
 
-    def start(self):
-        """Starts the process; what it becomes has to be waited for."""
-        self.started, self.started_at = time.monotonic(), self.mark()
-        words = [self.instance / "bin" / "artemis", "run"]
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(
-                self.network.command(self.name, self.disk.command(words) if self.disk else words),
-                stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, start_new_session=True, preexec_fn=die_with_parent)
+    def on_host(self, words: list[str]) -> list[str]:
+        return self.network.command(self.name, self.disk.command(words) if self.disk else words)
+
+    def reconfigure(self, change: Change) -> None:
+        xml = self.instance / "etc" / "broker.xml"
+        xml.write_text(change(xml.read_text(encoding="utf-8")), encoding="utf-8")
+
+    def launch(self) -> int:
+        self.started = time.monotonic()
+        written = super().launch()
         if self.disk:
-            self.disk.process = self.process
+            self.disk.pid = self.process.pid
+        return written
 
-    def mark(self):
+    def mark(self) -> int:
         return self.log.stat().st_size
 
-    def says(self, text, since=None):
+    def says(self, text: str, since: int | None = None) -> bool:
         """Whether its log has `text` behind the mark `since`; without one, since the last start."""
-        with self.log.open("rb") as log:
-            log.seek(self.started_at if since is None else since)
-            return text.encode() in log.read()
+        return text in self.log_text(self.log_start if since is None else since)
 
-    def wait_for(self, text, since=None, seconds=START_SECONDS):
-        def said():
+    def wait_for(self, text: str, since: int | None = None, seconds: float = START_SECONDS) -> None:
+        def said() -> bool:
             if self.says(text, since):
                 return True
             if not self.runs():
@@ -100,35 +87,22 @@ class Node:
             return False
         wait_until(said, seconds, f"{text} in the log of {self.name}")
 
-    def runs(self):
-        return self.process is not None and self.process.poll() is None
-
-    def signal(self, number):
+    def signal(self, number: int) -> None:
         os.killpg(self.process.pid, number)
 
-    def terminate(self, seconds=120):
-        """SIGTERM; returns when the process has ended."""
-        self.signal(signal.SIGTERM)
-        self.process.wait(seconds)
-
-    def kill(self, wait=True):
-        if self.runs():
-            self.signal(signal.SIGKILL)
-        if wait and self.process:
-            self.process.wait(30)
-
-    def suspend(self):
+    def suspend(self) -> None:
         self.signal(signal.SIGSTOP)
 
-    def resume(self):
+    def resume(self) -> None:
         self.signal(signal.SIGCONT)
 
     @contextlib.contextmanager
-    def failing_syncs(self):
+    def failing_syncs(self) -> Iterator[None]:
         """While this lasts, every fsync and fdatasync answers with an I/O error: `strace` sees to that, no kernel module."""
         calls = "fsync,fdatasync,sync_file_range,msync"
         tracer = subprocess.Popen(
-            ["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={calls}", "-e", f"inject={calls}:error=EIO", "-p", str(self.process.pid)],
+            ["strace", "-f", "-qq", "-o", "/dev/null", "-e", f"trace={calls}", "-e", f"inject={calls}:error=EIO",
+             "-p", str(self.process.pid)],
             stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
         try:
             yield
@@ -136,9 +110,17 @@ class Node:
             tracer.terminate()
             tracer.wait(30)
 
-    def moments(self, text):
+    def moments(self, text: str) -> list[float]:
         """When its log said this (a regular expression), each time, on the monotonic clock."""
         offset = time.time() - time.monotonic()
-        log = self.log.read_text(encoding="utf-8", errors="replace")
-        stamps = re.findall(rf"^(\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d,\d{{3}}) .*(?:{text})", log, re.MULTILINE)
+        stamps = re.findall(rf"^(\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d,\d{{3}}) .*(?:{text})", self.log_text(), re.MULTILINE)
         return [datetime.datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S,%f").timestamp() - offset for stamp in stamps]
+
+
+def kill_together(*nodes: Node) -> None:
+    """No broker has time to notice the end of another."""
+    running = [node for node in nodes if node.runs()]
+    for node in running:
+        node.signal(signal.SIGKILL)
+    for node in running:
+        node.process.wait(30)

@@ -5,13 +5,18 @@ import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
-from support.broker import BrokerFailure, wait_until
-
-from .disk import Disk
-from .node import ACTIVE, ANNOUNCED, REPLICA_LOST, START_SECONDS, STARTING, STOPPED, TAKES_OVER
-from .programs import INTEROP, Programs
+from ha.arbiter import Arbiter
+from ha.disk import Disk
+from ha.fill import Fill
+from ha.network import Network
+from ha.node import ACTIVE, ANNOUNCED, REPLICA_LOST, START_SECONDS, STARTING, STOPPED, TAKES_OVER, Node, kill_together
+from ha.programs import Programs
+from support.broker import BrokerFailure, Change, wait_until
+from support.paths import INTEROP
 
 ALONE_SECONDS = 30  # a JVM is active by then, if it will be
 
@@ -34,26 +39,23 @@ class Outcome(NamedTuple):
     """What the ledger and the logs say at the end."""
 
     acknowledged: int
-    lost: dict
+    lost: dict[str, int]
     twice: int
     late: int
     restarts: int  # programs that ended before they were told to
     call_timeouts: int
-    gaps: dict  # (event, protocol) → seconds
-    remarks: list
+    gaps: dict[tuple[str, str], float]  # (event, protocol) → seconds
+    remarks: list[str]
     broken_off: bool
 
-    def good(self, both_may_serve):
-        return not (self.lost or (self.late and not both_may_serve) or self.restarts or self.broken_off)
 
-
-def cli_default(xml):
+def cli_default(xml: str) -> str:
     """What `create --replicated` writes."""
     return xml
 
 
-def checks_for_active(xml):
-    """What the manual recommends: a primary that starts asks first whether its backup serves, joins it, and is given back its place."""
+def checks_for_active(xml: str) -> str:
+    """What the manual recommends: a primary that starts joins its backup if that serves, and is then given back its place."""
     xml = xml.replace("<primary>", "<primary>\n<check-for-active-server>true</check-for-active-server>", 1)
     return xml.replace("<backup/>", "<backup><allow-failback>true</allow-failback></backup>", 1)
 
@@ -61,24 +63,28 @@ def checks_for_active(xml):
 class Run:
     """`a` is the primary, `b` the backup. Every verb returns when its condition holds, or notes that it does not."""
 
-    def __init__(self, nodes, network, folder, pace, protocols, arbiter=None):
+    def __init__(
+        self, nodes: Sequence[Node], network: Network, folder: Path, pace: Pace, protocols: Sequence[str], arbiter: Arbiter | None = None
+    ) -> None:
         self.a, self.b = nodes
         self.network, self.folder, self.pace, self.arbiter = network, folder, pace, arbiter
         self.programs = Programs(network, folder, [node.host for node in nodes], protocols, pace.rate)
-        self.events, self.remarks = [], []
+        self.events: list[tuple[float, str]] = []
+        self.remarks: list[str] = []
 
-    def node(self, name):
+    def node(self, name: str) -> Node:
         return {"a": self.a, "b": self.b}[name]
 
-    def begin(self, change=cli_default, backup=True, own_disks=False, fill=None):
+    def begin(self, change: Change = cli_default, backup: bool = True, own_disks: bool = False, fill: Fill | None = None) -> None:
         """A new pair in sync, or its primary alone with `fill` stored in it, and clients that are served."""
         for node in [self.a, self.b]:
-            node.reset(self.folder / f"{node.name}.log", cli_default if node.standing_by == ANNOUNCED else change)
+            if node.standing_by != ANNOUNCED:
+                node.reconfigure(change)
             node.disk = Disk(self.folder / f"{node.name}.disk", node.instance / "data") if own_disks else None
-        self.a.start()
+        self.a.launch()
         self.a.wait_for(ACTIVE)
         if backup:
-            self.b.start()
+            self.b.launch()
             self.b.wait_for(self.b.standing_by)
             if self.arbiter:
                 self.arbiter.agree(self.a, self.b)
@@ -87,16 +93,16 @@ class Run:
         self.programs.start()
         self.serves("the start")
 
-    def event(self, text):
+    def event(self, text: str) -> None:
         """Gaps and what is lost are told by these."""
         self.events.append((time.monotonic(), text))
         print(f"    {text}", flush=True)
 
-    def remark(self, text):
+    def remark(self, text: str) -> None:
         self.remarks.append(text)
         print(f"    ! {text}", flush=True)
 
-    def serves(self, after=None):
+    def serves(self, after: str | None = None) -> bool:
         """Whether clients are served: each producer gets some hundred answers."""
         began = time.monotonic()
         served = self.programs.wait_for_answers(self.pace.answers, self.pace.served_seconds)
@@ -104,15 +110,15 @@ class Run:
             self.remark(f"not every client was served within {time.monotonic() - began:.0f} s after {after or self.events[-1][1]}")
         return served
 
-    def start(self, node, alone=False):
+    def start(self, node: Node, alone: bool = False) -> None:
         """Starts it, and waits until it is active or the other's backup.
 
         One that starts `alone` may need the other first, and is waited for no longer than a start takes.
         """
         self.event(f"start of {node.name}")
-        node.start()
+        node.launch()
 
-        def settled():
+        def settled() -> bool:
             if not node.runs():
                 raise BrokerFailure(f"{node.name} ended with status {node.process.returncode} while it started")
             return node.says(ACTIVE) or node.says(node.standing_by)
@@ -122,43 +128,41 @@ class Run:
             if not alone:
                 raise
 
-    def revive(self, node):
+    def revive(self, node: Node) -> None:
         """Starts it again if it has stopped, be it inside a process that lives on."""
         if not node.runs() or max(node.moments(STOPPED), default=0) > max(node.moments(STARTING)):
-            node.kill()
+            node.end()
             self.start(node)
 
-    def stop(self, node, heir=None):
+    def stop(self, node: Node, heir: Node | None = None) -> None:
         """SIGTERM, and the other one's take-over where there is to be one."""
-        before = heir and heir.mark()
+        before = heir.mark() if heir else 0
         self.event(f"SIGTERM of {node.name}")
-        node.terminate()
+        node.stop(120)
         if heir:
             self.taken_over(heir, before)
 
-    def kill(self, *nodes):
+    def kill(self, *nodes: Node) -> None:
         self.event(f"kill -9 of {' and '.join(node.name for node in nodes)}")
-        for node in nodes:
-            node.kill(wait=False)
-        for node in nodes:
-            node.kill()
+        kill_together(*nodes)
 
-    def manage(self, node, resource, operation):
+    def manage(self, node: Node, resource: str, operation: str) -> None:
         """A management operation over STOMP; one that fails is a remark."""
         words = [sys.executable, "-m", "ha.manage", node.host, resource, operation]
-        done = subprocess.run(self.network.command("clients", words), cwd=INTEROP, capture_output=True, text=True, timeout=60, check=False)
+        command = self.network.command("clients", words)
+        done = subprocess.run(command, cwd=INTEROP, capture_output=True, text=True, timeout=60, check=False)
         if done.returncode != 0:
             self.remark(f"{operation} of {resource}: {done.stderr.splitlines()[-1]}")
 
-    def paired(self):
+    def paired(self) -> bool:
         """Whether the pair is as it began: `a` active, `b` in sync with it, and nothing has come between them since."""
-        def whole():
+        def whole() -> bool:
             active = self.a.moments(ACTIVE)
             apart = [self.a.started, self.b.started, *active, *self.a.moments(REPLICA_LOST), *self.b.moments(TAKES_OVER)]
             if self.b.standing_by == ANNOUNCED:
                 # Whoever waits for the lock may say so before the other one serves.
                 apart = [self.b.started, *self.b.moments(ACTIVE)]
-            return active and active[-1] > self.a.started and max(self.b.moments(self.b.standing_by), default=0) > max(apart)
+            return bool(active) and active[-1] > self.a.started and max(self.b.moments(self.b.standing_by), default=0) > max(apart)
         try:
             wait_until(whole, self.pace.paired_seconds, "the pair", pause=0.25)
         except AssertionError:
@@ -166,18 +170,18 @@ class Run:
             return False
         return True
 
-    def taken_over(self, node, since, seconds=120):
+    def taken_over(self, node: Node, since: int, seconds: float = 120) -> None:
         """Waits until `node` has become active behind the mark `since`."""
         try:
             node.wait_for(ACTIVE, since, seconds)
         except AssertionError:
             self.remark(f"{node.name} was not active {seconds} s after {self.events[-1][1]}")
 
-    def lasts(self, seconds):
+    def lasts(self, seconds: float) -> None:
         """A fault takes its time."""
         threading.Event().wait(seconds)
 
-    def play(self, scenario):
+    def play(self, scenario: Callable[["Run"], None]) -> Outcome:
         """The whole of it; a scenario that cannot go on is broken off, and the ledger speaks all the same."""
         broken_off = False
         try:
@@ -187,7 +191,7 @@ class Run:
             self.remark(f"broken off: {failure}")
         return self.finish(broken_off)
 
-    def finish(self, broken_off):
+    def finish(self, broken_off: bool) -> Outcome:
         """Everything is consumed; what the ledger says then."""
         self.programs.finish()
         ledger = self.programs.ledger.read()
@@ -206,7 +210,7 @@ class Run:
             remarks=self.remarks + [f"{program} ended early" for program in self.programs.ended_early],
             broken_off=broken_off)
 
-    def end(self):
+    def end(self) -> None:
         self.programs.end()
         for node in [self.a, self.b]:
-            node.kill()
+            node.end()

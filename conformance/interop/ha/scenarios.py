@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is done to a pair while clients work: `a` is the primary, `b` the backup."""
 
+from collections.abc import Callable
 from functools import partial
-from typing import Callable, NamedTuple
+from typing import NamedTuple
 
-from .fill import Fill
-from .run import checks_for_active
+from ha.arbiter import FrozenFiles, Processes
+from ha.fill import Fill
+from ha.run import Run, checks_for_active
 
 BOTH_WAYS = [("a", "b"), ("b", "a")]
 
 
-def rolling_restart(run):
+def rolling_restart(run: Run) -> None:
     run.begin()
     for node, other in [(run.a, run.b), (run.b, run.a)]:
         run.stop(node, heir=other if node is run.a else None)
@@ -20,7 +22,7 @@ def rolling_restart(run):
         run.serves()
 
 
-def full_stop(run, stops, starts):
+def full_stop(run: Run, stops: str, starts: str) -> None:
     """Both, in the order of their names; what was acknowledged between the two stops is what a wrong order may forget."""
     run.begin()
     first, second = (run.node(name) for name in stops)
@@ -34,7 +36,7 @@ def full_stop(run, stops, starts):
     run.paired()
 
 
-def killed(run, name):
+def killed(run: Run, name: str) -> None:
     run.begin(checks_for_active)
     run.kill(run.node(name))
     run.serves()
@@ -43,7 +45,7 @@ def killed(run, name):
     run.serves()
 
 
-def killed_together(run):
+def killed_together(run: Run) -> None:
     run.begin(checks_for_active)
     run.kill(run.a, run.b)
     run.start(run.a, alone=True)
@@ -52,7 +54,7 @@ def killed_together(run):
     run.paired()
 
 
-def suspended(run, seconds):
+def suspended(run: Run, seconds: float) -> None:
     run.begin(checks_for_active)
     run.event(f"SIGSTOP of a for {seconds} s")
     run.a.suspend()
@@ -63,7 +65,7 @@ def suspended(run, seconds):
     run.paired()
 
 
-def link_cut(run, ways, seconds):
+def link_cut(run: Run, ways: list[tuple[str, str]], seconds: float) -> None:
     """Silently, and only between the brokers: clients reach both all the time."""
     run.begin(checks_for_active)
     run.event(f"link cut for {seconds} s")
@@ -77,7 +79,7 @@ def link_cut(run, ways, seconds):
     run.paired()
 
 
-def failback(run):
+def failback(run: Run) -> None:
     run.begin(checks_for_active)
     run.stop(run.a, heir=run.b)
     run.serves()
@@ -86,7 +88,7 @@ def failback(run):
     run.serves()
 
 
-def joined(run, fill):
+def joined(run: Run, fill: Fill) -> None:
     """A backup comes to a primary that has much already; then it has to have all of it."""
     run.begin(checks_for_active, backup=False, fill=fill)
     run.start(run.b)
@@ -95,10 +97,11 @@ def joined(run, fill):
     run.serves()
 
 
-def disk_full(run, name):
+def disk_full(run: Run, name: str) -> None:
     run.begin(checks_for_active, own_disks=True)
     node = run.node(name)
     run.event(f"disk of {name} full")
+    assert node.disk
     node.disk.fill()
     run.lasts(run.pace.fault_seconds)
     run.event(f"room on the disk of {name}")
@@ -108,7 +111,7 @@ def disk_full(run, name):
     run.paired()
 
 
-def sync_fails(run, name):
+def sync_fails(run: Run, name: str) -> None:
     """Every fsync of this broker fails; whatever it does then, it is started anew with a sound disk."""
     run.begin(checks_for_active)
     node = run.node(name)
@@ -122,47 +125,42 @@ def sync_fails(run, name):
     run.serves()
 
 
-def isolated(run, name, others):
+def isolated(run: Run, name: str, others: list[str]) -> None:
     """Cut off from the other one and from the arbiter, while clients reach all."""
     run.begin(checks_for_active)
     run.event(f"{name} cut off")
-    for other in others:
-        run.network.cut(name, other)
-        run.network.cut(other, name)
+    run.network.separate(name, *others)
     run.serves()
     run.event(f"{name} back")
-    for other in others:
-        run.network.heal(name, other)
-        run.network.heal(other, name)
+    run.network.join(name, *others)
     run.paired()
     run.serves()
 
 
-def flapping(run):
+def flapping(run: Run) -> None:
     """The link between them comes and goes, ever faster."""
     run.begin(checks_for_active)
     run.event("link flaps")
     for seconds in [5, 2.5, 1.2, 0.6, 0.3, 0.15, 0.043]:
-        for way in BOTH_WAYS:
-            run.network.cut(*way)
+        run.network.separate("a", "b")
         run.lasts(seconds)
-        for way in BOTH_WAYS:
-            run.network.heal(*way)
+        run.network.join("a", "b")
         run.lasts(seconds)
     run.event("link whole")
     run.serves()
     run.paired()
 
 
-def arbiter_killed(run):
+def arbiter_killed(run: Run) -> None:
     """A pair that is whole does not need it; and when it is back, it knows what was."""
+    assert run.arbiter
     run.begin(checks_for_active)
     run.event("kill -9 of the arbiter")
     run.arbiter.kill()
     run.lasts(run.pace.fault_seconds)
     run.serves()
     run.event("kill -9 of a without an arbiter")
-    run.a.kill()
+    run.a.end()
     run.lasts(2)
     run.event("start of the arbiter")
     run.arbiter.start()
@@ -172,14 +170,15 @@ def arbiter_killed(run):
     run.serves()
 
 
-def arbiter_lacks_one(run):
+def arbiter_lacks_one(run: Run) -> None:
     """Of three servers or voters one is gone: the pair is as safe as before."""
+    assert isinstance(run.arbiter, Processes)
     run.begin(checks_for_active)
     run.event("kill -9 of one of the arbiter's")
     run.arbiter.kill_one()
     run.serves()
     run.event("kill -9 of a with the rest")
-    run.a.kill()
+    run.a.end()
     run.serves()
     run.start(run.a)
     run.paired()
@@ -188,15 +187,16 @@ def arbiter_lacks_one(run):
     run.arbiter.start()
 
 
-def locks_frozen(run):
+def locks_frozen(run: Run) -> None:
     """The file system of the locks hangs: a pair that is whole goes on, and nobody takes over before it is back."""
+    assert isinstance(run.arbiter, FrozenFiles)
     run.begin(checks_for_active)
     run.event("file system of the locks hangs")
     run.arbiter.freeze(True)
     run.lasts(run.pace.fault_seconds)
     run.serves()
     run.event("kill -9 of a meanwhile")
-    run.a.kill()
+    run.a.end()
     run.lasts(3)
     run.event("file system of the locks works again")
     run.arbiter.freeze(False)
@@ -206,7 +206,7 @@ def locks_frozen(run):
     run.serves()
 
 
-def acceptor_stopped(run):
+def acceptor_stopped(run: Run) -> None:
     """The main acceptor is what Core clients and the other broker come through."""
     run.begin(checks_for_active)
     run.event("main acceptor of a stopped by management")
@@ -221,7 +221,7 @@ def acceptor_stopped(run):
 
 class Scenario(NamedTuple):
     title: str
-    play: Callable
+    play: Callable[[Run], None]
     long: bool = False  # only with --full, or by name
     shared: bool = False  # means something over a shared store, too
     arbitrated: bool = False  # only with an arbiter
@@ -231,8 +231,10 @@ class Scenario(NamedTuple):
 SCENARIOS = {
     "rolling-restart": Scenario("rolling restart, the command line's own XML", rolling_restart, shared=True),
     "full-stop": Scenario("full stop in the documented order", partial(full_stop, stops="ba", starts="ab"), shared=True),
-    "wrong-stop-a-first": Scenario("full stop in the wrong order, primary started first", partial(full_stop, stops="ab", starts="ab"), shared=True),
-    "wrong-stop-b-first": Scenario("full stop in the wrong order, backup started first", partial(full_stop, stops="ab", starts="ba"), shared=True),
+    "wrong-stop-a-first": Scenario(
+        "full stop in the wrong order, primary started first", partial(full_stop, stops="ab", starts="ab"), shared=True),
+    "wrong-stop-b-first": Scenario(
+        "full stop in the wrong order, backup started first", partial(full_stop, stops="ab", starts="ba"), shared=True),
     "kill-active": Scenario("kill -9 of the active, and its return", partial(killed, name="a"), shared=True),
     "kill-passive": Scenario("kill -9 of the passive, and its return", partial(killed, name="b"), shared=True),
     "kill-both": Scenario("kill -9 of both at once", killed_together, shared=True),
@@ -241,8 +243,10 @@ SCENARIOS = {
     "cut-to-b": Scenario("link cut from the active to the passive, 5 s", partial(link_cut, ways=BOTH_WAYS[:1], seconds=5)),
     "cut-to-a": Scenario("link cut from the passive to the active, 5 s", partial(link_cut, ways=BOTH_WAYS[1:], seconds=5)),
     "cut": Scenario("link cut both ways, 5 s", partial(link_cut, ways=BOTH_WAYS, seconds=5)),
-    "cut-to-b-long": Scenario("link cut from the active to the passive, 90 s", partial(link_cut, ways=BOTH_WAYS[:1], seconds=90), long=True),
-    "cut-to-a-long": Scenario("link cut from the passive to the active, 90 s", partial(link_cut, ways=BOTH_WAYS[1:], seconds=90), long=True),
+    "cut-to-b-long": Scenario(
+        "link cut from the active to the passive, 90 s", partial(link_cut, ways=BOTH_WAYS[:1], seconds=90), long=True),
+    "cut-to-a-long": Scenario(
+        "link cut from the passive to the active, 90 s", partial(link_cut, ways=BOTH_WAYS[1:], seconds=90), long=True),
     "cut-long": Scenario("link cut both ways, 90 s", partial(link_cut, ways=BOTH_WAYS, seconds=90), long=True),
     "failback": Scenario("SIGTERM of the primary, and failback", failback, shared=True),
     "join": Scenario("a backup joins 50,000 × 1 KiB", partial(joined, fill=Fill(50_000, 1024))),
@@ -252,11 +256,14 @@ SCENARIOS = {
     "disk-full-passive": Scenario("disk full on the passive", partial(disk_full, name="b")),
     "sync-fails-active": Scenario("fsync fails on the active", partial(sync_fails, name="a")),
     "sync-fails-passive": Scenario("fsync fails on the passive", partial(sync_fails, name="b")),
-    "isolated-active": Scenario("active cut off from its peer and the arbiter", partial(isolated, name="a", others=["b", "witness"]), arbitrated=True),
-    "isolated-passive": Scenario("passive cut off from its peer and the arbiter", partial(isolated, name="b", others=["a", "witness"]), arbitrated=True),
+    "isolated-active": Scenario(
+        "active cut off from its peer and the arbiter", partial(isolated, name="a", others=["b", "witness"]), arbitrated=True),
+    "isolated-passive": Scenario(
+        "passive cut off from its peer and the arbiter", partial(isolated, name="b", others=["a", "witness"]), arbitrated=True),
     "flapping": Scenario("link between the two comes and goes", flapping, arbitrated=True),
     "arbiter-killed": Scenario("kill -9 of the arbiter, then of the active", arbiter_killed, arbitrated=True),
-    "arbiter-lacks-one": Scenario("kill -9 of one of the arbiter's three, then of the active", arbiter_lacks_one, arbitrated=True, part=True),
+    "arbiter-lacks-one": Scenario(
+        "kill -9 of one of the arbiter's three, then of the active", arbiter_lacks_one, arbitrated=True, part=True),
     "locks-frozen": Scenario("file system of the locks hangs", locks_frozen, arbitrated=True, part=True),
     "acceptor-stopped": Scenario("main acceptor of the active stopped by management", acceptor_stopped),
 }

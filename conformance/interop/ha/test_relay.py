@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the passive broker of a pair does with a new Core client under TLS. jms.py has the real clients."""
+"""What the passive broker of a pair does with a new Core client under TLS. protocols/jms has the real clients."""
 
 import re
 import socket

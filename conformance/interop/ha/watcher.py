@@ -9,15 +9,20 @@ import itertools
 import queue
 import time
 
-from .link import Broken
+from ha.link import Broken, Route
+from ha.records import Records
+from ha.stomp_link import StompLink
 
 PAUSE_SECONDS = 0.1
 UNANSWERED_MAX = 2000  # what fits into the sockets' buffers; then it waits
+# Receipt → the number of the message, and when it was sent.
+Unanswered = dict[str, tuple[int, float]]
 
 
-def watch(route, stream, records):
+def watch(route: Route[StompLink], stream: str, records: Records) -> None:
     """Sends ten times a second until the route ends; what is answered is in the ledger like any message."""
-    link, sent = None, {}
+    link: StompLink | None = None
+    sent: Unanswered = {}
     for number in itertools.count():
         if route.stop.wait(PAUSE_SECONDS):
             return
@@ -31,11 +36,10 @@ def watch(route, stream, records):
                 sent[receipt] = (number, time.monotonic())
             note_answers(link, stream, sent, records)
         except Broken:
-            link.close()
-            link = None
+            link = link.left() if link else None
 
 
-def note_answers(link, stream, sent, records):
+def note_answers(link: StompLink, stream: str, sent: Unanswered, records: Records) -> None:
     while True:
         try:
             receipt = link.answers.get_nowait()

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The parts of migrating.py: a workload on Artemis, a drain through either broker, and their comparison."""
+"""Replacing Artemis: its data, its configuration, its command line, and the way back."""

@@ -76,9 +76,7 @@ class Clients:
     def stomp(self, client_id: str | None = None) -> RawStomp:
         client = RawStomp(self.broker.port("stomp"), WAIT_SECONDS)
         self.closers.append(client.close)
-        identity = f"client-id:{client_id}\n" if client_id else ""
-        client.send(f"CONNECT\naccept-version:1.2\nhost:localhost\nlogin:{USER}\npasscode:{PASSWORD}\nheart-beat:600000,0\n{identity}\n\0")
-        client.expect("CONNECTED")
+        client.connect("1.2", "heart-beat:600000,0", *[f"client-id:{client_id}"] * bool(client_id))
         return client
 
     def mqtt(self, version: int) -> RawMqtt:
@@ -121,6 +119,4 @@ def receive(consumer: Any) -> Any:
 
 def stomp_request(client: RawStomp, command: str, headers: dict[str, str], body: bytes = b"") -> None:
     """Sends a frame and waits for its receipt."""
-    lines = "".join(f"{name}:{value}\n" for name, value in headers.items())
-    client.send(f"{command}\n{lines}receipt:r\n\n".encode() + body + b"\0")
-    client.expect("RECEIPT")
+    client.confirm(command, *(f"{name}:{value}" for name, value in headers.items()), body=body)

@@ -9,11 +9,11 @@ import subprocess
 import pytest
 import scramp
 
-from amqp_jms import Attempts
-from amqp_proton.client import is_let_in
 from support.broker import PASSWORD, USER, Broker, acceptor_parameters, wait_until
+from support.jms import Attempts
 from support.paho import Mqtt
 from support.paho import Refused as MqttRefused
+from support.qpid_proton import is_let_in
 from support.raw_amqp import AMQP, RawAmqp
 from support.raw_mqtt import AUTH, CONNACK, CONNECT, RawMqtt, packet, text, written
 from support.stomp_py import Client, Refused

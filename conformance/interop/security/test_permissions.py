@@ -15,11 +15,11 @@ from proton import Delivery, Message, Terminus
 from proton.reactor import Copy, DurableSubscription
 from proton.utils import LinkDetached
 
-from amqp_jms import Attempts
-from amqp_proton.client import Capability, Shape
-from amqp_proton.client import Client as Amqp
 from support.broker import Broker
+from support.jms import Attempts
 from support.paho import Mqtt, user_properties
+from support.qpid_proton import Capability, Shape
+from support.qpid_proton import Client as Amqp
 from support.stomp_py import Client, Refused, text
 
 ALL = ["send", "consume", "createAddress", "deleteAddress", "createDurableQueue", "deleteDurableQueue", "createNonDurableQueue",

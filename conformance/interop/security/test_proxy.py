@@ -7,12 +7,12 @@ import subprocess
 
 import pytest
 
-from amqp_proton.client import Capability, is_let_in
-from amqp_proton.client import Client as Amqp
 from security.certificates import SERVER, STORE, amqp_tls
 from support.broker import Broker, die_with_parent, wait_until
 from support.paho import Mqtt
 from support.paths import TLS_SAMPLES
+from support.qpid_proton import Capability, is_let_in
+from support.qpid_proton import Client as Amqp
 from support.stomp_py import Client
 
 pytestmark = pytest.mark.needs("haproxy")

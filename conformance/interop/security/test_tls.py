@@ -9,24 +9,21 @@ import shutil
 import socket
 import ssl
 import subprocess
-import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 import stomp.exception
 from proton import Delivery
 
-from amqp_jms import Attempts
-from amqp_proton.client import Capability, is_let_in
-from amqp_proton.client import Client as Amqp
-from jms import Project
 from security.certificates import ANN, AUTHORITY, SERVER, STORE, amqp_tls, mqtt_tls, stomp_tls
 from support.broker import Broker, Standby, free_offset, wait_until
+from support.jms import Attempts, Project
 from support.paho import Mqtt
 from support.paths import TLS_SAMPLES
+from support.qpid_proton import Capability, is_let_in
+from support.qpid_proton import Client as Amqp
 from support.stomp_py import Client, Refused
 
 pytestmark = pytest.mark.step(seconds=90)
@@ -267,12 +264,11 @@ def test_jms(broker):
     """Artemis's JMS client: server and mutual TLS."""
     trust = f"sslEnabled=true&trustStorePath={TLS_SAMPLES / 'trust-JKS.jks'}&trustStorePassword=store-secret"
     own = f"&keyStoreType=PKCS12&keyStorePath={TLS_SAMPLES / 'client.p12'}&keyStorePassword=store-secret"
-    with tempfile.TemporaryDirectory(prefix="hind-jms.") as scratch:
-        project = Project("artemis-jms-client-2.44.0", Path(scratch))
-        names = [name for name in project.names() if ":" not in name][:6]
-        assert project.run(broker, *names, port=broker.door("jks"), url=trust + "&verifyHost=false&trustAll=true")
-        assert project.run(broker, *names, port=broker.door("pkcs12"), url=trust)
-        assert project.run(broker, "client-id", port=broker.door("mutual"), url=trust + own)
+    project = Project("artemis-jms-client-2.44.0")
+    names = [name for name in project.names() if ":" not in name][:6]
+    assert project.run(broker, *names, port=broker.door("jks"), url=trust + "&verifyHost=false&trustAll=true")
+    assert project.run(broker, *names, port=broker.door("pkcs12"), url=trust)
+    assert project.run(broker, "client-id", port=broker.door("mutual"), url=trust + own)
 
 
 @pytest.mark.needs("mvn", "java")

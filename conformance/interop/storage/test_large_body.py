@@ -93,13 +93,13 @@ def receive(broker, size, seed):
 
 
 def send_amqp(broker, size, seed, section=None):
-    with raw_amqp.Link(broker.port("amqp")) as link:
-        link.send(DESTINATION, blocks(size, seed), size, section)
+    with raw_amqp.RawAmqp(broker.port("amqp"), seconds=60).log_in() as link:
+        link.send_body(DESTINATION, blocks(size, seed), size, section)
 
 
 def receive_amqp(broker, size, seed):
-    with raw_amqp.Link(broker.port("amqp")) as link:
-        assert link.receive(DESTINATION) == (digest_of(size, seed), size), "another body came out"
+    with raw_amqp.RawAmqp(broker.port("amqp"), seconds=60).log_in() as link:
+        assert link.receive_body(DESTINATION) == (digest_of(size, seed), size), "another body came out"
 
 
 def files(broker):

@@ -4,7 +4,6 @@
 Works with any program whose command line is Artemis's: `PROGRAM create DIR …`, then `DIR/bin/artemis run`.
 """
 
-import argparse
 import base64
 import ctypes
 import http.client
@@ -76,6 +75,11 @@ def free_offset() -> int:
     raise BrokerFailure("no port offset is free")
 
 
+def free_offsets(count: int) -> list[int]:
+    """No two of them share a port, because `free_offset` reserves its ports."""
+    return [free_offset() for _ in range(count)]
+
+
 def reserve(port: int) -> bool:
     """Keeps suites that run side by side off this port until this process ends, also while its broker is down."""
     claim = socket.socket(socket.AF_UNIX)
@@ -109,9 +113,11 @@ class Broker:
     ready = ACTIVE  # what it says in its log when it has started
     keeps_all = True  # whether what was acknowledged is there after any end of the process
     host = "127.0.0.1"
+    create_host = "127.0.0.1"  # what `create` writes into the acceptors
 
     def __init__(self, program: str | Path, create_flags: Iterable[str] = (), start_seconds: float = 60, offset: int | None = None,
-                 configure: Change | None = None, in_child: Callable[[], object] | None = None, anonymous: bool = True) -> None:
+                 configure: Change | None = None, in_child: Callable[[], object] | None = None, anonymous: bool = True,
+                 home: Path | None = None) -> None:
         """`anonymous` admits clients without a valid password as guests. `in_child` runs in the new process before the program."""
         self.program = str(Path(program).resolve())
         self.create_flags = list(create_flags)
@@ -119,7 +125,7 @@ class Broker:
         self.anonymous = anonymous
         self.configure = configure
         self.in_child = in_child
-        self.home = Path(tempfile.mkdtemp(prefix="hind-interop."))
+        self.home = home or Path(tempfile.mkdtemp(prefix="hind-interop."))
         self.instance = self.home / "instance"
         self.log = self.home / "broker.log"
         self.offset = free_offset() if offset is None else offset
@@ -190,13 +196,18 @@ class Broker:
 
     def create(self) -> None:
         command = [self.program, "create", str(self.instance), "--silent", "--user", USER, "--password", PASSWORD]
-        command += ["--allow-anonymous" if self.anonymous else "--require-login", "--host", "127.0.0.1", "--port-offset", str(self.offset)]
-        made = subprocess.run(command + self.create_flags, capture_output=True, text=True, timeout=60, check=False)
+        command += ["--allow-anonymous" if self.anonymous else "--require-login", "--host", self.create_host]
+        command += ["--port-offset", str(self.offset), *self.create_flags]
+        made = subprocess.run(self.on_host(command), capture_output=True, text=True, timeout=max(60, self.start_seconds), check=False)
         if made.returncode != 0:
             raise BrokerFailure(f"create ended with {made.returncode}: {made.stdout}{made.stderr}")
         if self.configure:
             xml = self.instance / "etc" / "broker.xml"
             xml.write_text(self.configure(xml.read_text(encoding="utf-8")), encoding="utf-8")
+
+    def on_host(self, words: list[str]) -> list[str]:
+        """The command that runs these words on the broker's host."""
+        return words
 
     def before_program(self) -> None:
         die_with_parent()
@@ -220,7 +231,7 @@ class Broker:
         written = self.log_start = self.log.stat().st_size if self.log.exists() else 0
         with self.log.open("ab") as log:
             self.process = subprocess.Popen(
-                [str(self.instance / "bin" / "artemis"), "run"],
+                self.on_host([str(self.instance / "bin" / "artemis"), "run"]),
                 stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, cwd=self.home,
                 start_new_session=True, preexec_fn=self.before_program)
         return written
@@ -248,11 +259,11 @@ class Broker:
         return int(self.process.wait(seconds))
 
     def end(self) -> None:
-        if self.process is not None and self.process.poll() is None:
+        if self.runs():
             self.kill9()
 
     def runs(self) -> bool:
-        return self.process.poll() is None
+        return self.process is not None and self.process.poll() is None
 
     def assert_alive(self) -> None:
         if not self.runs():
@@ -329,14 +340,6 @@ class Standby(Broker):
     """The backup of a replicated pair: it has started when it has everything."""
 
     ready = "AMQ221024"
-
-
-def arguments(description: str | None) -> argparse.ArgumentParser:
-    """The arguments every suite has."""
-    parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("--hind", default="target/release/hind", help="the program under test (default: %(default)s)")
-    parser.add_argument("--seconds", type=int, default=600, help="ends the suite as failed after this time")
-    return parser
 
 
 def limit_time(seconds: float) -> None:

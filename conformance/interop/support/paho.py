@@ -49,12 +49,14 @@ class Mqtt:
     `session` is how long the session outlives the connection, in seconds; in 3.x any but 0 means CleanSession=0.
     `tls`: what paho is to know of certificates (`ca_certs`, `certfile`, `keyfile`). Further keywords are properties of CONNECT
     by paho's names. `on_message` gets each message, before its acknowledgement, instead of the queue `messages`.
+    `listen` sets its own callbacks on paho's client, and the constructor then does not wait for CONNACK.
     """
 
     def __init__(self, port: int, client: str = "", version: str = "5", clean: bool = True, session: int = 0, will: Will | None = None,
                  keepalive: int = 60, manual: bool = False, websocket: bool = False, user: str | None = USER,
                  password: str | None = PASSWORD, tls: Mapping[str, Any] | None = None, host: str = "127.0.0.1",
-                 on_message: Callable[[MQTTMessage], None] | None = None, **values: Any) -> None:
+                 on_message: Callable[[MQTTMessage], None] | None = None, listen: Callable[[Client], None] | None = None,
+                 **values: Any) -> None:
         self.version = version
         self.messages: queue.Queue[MQTTMessage] = queue.Queue()
         self.acks: queue.Queue[tuple[int, list[ReasonCode]]] = queue.Queue()
@@ -83,8 +85,12 @@ class Mqtt:
             if session:
                 values["SessionExpiryInterval"] = session
             extra = {"clean_start": clean, "properties": properties(PacketTypes.CONNECT, values)}
+        if listen:
+            listen(self.client)
         self.client.connect(host, port, keepalive, **extra)
         self.client.loop_start()
+        if listen:
+            return
         self.present, reason, self.given = self.connects.get(timeout=WAIT)
         if reason.is_failure:
             self.client.loop_stop()

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from support.broker import ACTIVE, Broker, Standby, free_offset, wait_until
+from support.broker import ACTIVE, Broker, Change, Standby, free_offset, wait_until
 
 PASSIVE = "AMQ221109"
 IN_SYNC = "AMQ221024"
@@ -31,6 +31,12 @@ def wait_for_log(broker: Broker, mark: int, *texts: str) -> None:
     """Waits until the log has these texts, in this order, after `mark`."""
     pattern = re.compile(".*".join(map(re.escape, texts)), re.DOTALL)
     wait_until(lambda: pattern.search(broker.log_text(mark)), 60, f"{texts} in {broker.log}", pause=0.02)
+
+
+def half(kind: type[Broker], program: str | Path, offset: int, peer: int, *flags: str, configure: Change | None = None) -> Broker:
+    """One broker of a pair, not yet created. `peer` is the port offset of the other."""
+    member = ["--cluster-user", "pair", "--cluster-password", "pair-secret", "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}"]
+    return kind(program, ["--replicated", *flags, *member], offset=offset, configure=configure)
 
 
 class ReplicatedPair:

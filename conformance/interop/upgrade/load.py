@@ -46,8 +46,8 @@ def stomp_producer(queue: str) -> Producer:
 
 def amqp_producer(broker: Broker) -> Iterator[str]:
     for name in new_ids():
-        with raw_amqp.Link(broker.port("amqp")) as link:
-            link.send("amqp", [name.encode()], len(name))
+        with raw_amqp.RawAmqp(broker.port("amqp"), seconds=60).log_in() as link:
+            link.send_body("amqp", [name.encode()], len(name))
         yield name
 
 

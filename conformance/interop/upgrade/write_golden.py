@@ -176,18 +176,18 @@ def amqp_messages(writer: Writer) -> None:
     value = properties + section(0x77, text("by AMQP")) + section(0x78, mapping(symbol("x-footer") + text("f")))
     large = b"large by AMQP " * 200
     data = properties + section(0x75, struct.pack(">BI", 0xB0, len(large)))
-    with raw_amqp.Link(writer.port) as link:
+    with raw_amqp.RawAmqp(writer.port, seconds=60).log_in() as link:
         target = raw_amqp.described(raw_amqp.TARGET, text("amqp"), None, None, None, None, None, symbol("queue"))
         link.say(raw_amqp.ATTACH, text("in"), raw_amqp.uint(0), raw_amqp.truth(False), None, None, raw_amqp.described(raw_amqp.SOURCE),
                  target, None, None, raw_amqp.uint(0))
-        link.expect(raw_amqp.ATTACH)
+        link.answer(raw_amqp.ATTACH)
         link.expect_credit()
         for number, bare in enumerate([value, data + large]):
             # A message that arrives in one frame is never stored as a large one.
             transfer = [raw_amqp.uint(0), raw_amqp.uint(number), bytes([0xA0, 1, number]), raw_amqp.uint(0), raw_amqp.truth(False)]
             link.say(raw_amqp.TRANSFER, *transfer, raw_amqp.truth(True), payload=head + bare[:-1])
             link.say(raw_amqp.TRANSFER, *transfer, raw_amqp.truth(False), payload=bare[-1:])
-            assert link.expect(raw_amqp.DISPOSITION)[0][4][0] == raw_amqp.ACCEPTED
+            assert link.answer(raw_amqp.DISPOSITION).fields[4][0] == raw_amqp.ACCEPTED
     # A broker must not change the bare message (AMQP 1.0, 3.2).
     writer.expect_messages("amqp", "amqp", [{"$contains": [annotation.hex(), value.hex()]},
                                             {"$contains": [annotation.hex(), data.hex(), {"$repeat": [b"large by AMQP ".hex(), 200]}]}])

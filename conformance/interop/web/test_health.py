@@ -15,7 +15,7 @@ from support.broker import Broker, core_settings, wait_until
 from support.disk import file_system, frozen
 from support.raw_stomp import RawStomp
 from support.stomp_py import Client, over_stomp
-from witnessed_pair import CREDENTIALS, WitnessedPair
+from support.witnessed_pair import CREDENTIALS, WitnessedPair
 
 SECONDS = 30
 SEND = "SEND\ndestination:orders\ndestination-type:ANYCAST\npersistent:true\nreceipt:r\n\n\0"

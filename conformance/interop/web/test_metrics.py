@@ -12,12 +12,11 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from arbiter_tls import Server
-from lock_services import free_port
 from support.broker import address_setting, changes, core_settings, wait_until
 from support.paths import REPOSITORY
+from support.servers import Server, free_port
 from support.stomp_py import Client, over_stomp
-from witnessed_pair import WitnessedPair
+from support.witnessed_pair import WitnessedPair
 
 RULES, DASHBOARD = REPOSITORY / "monitoring/alerts.yml", REPOSITORY / "monitoring/grafana-dashboard.json"
 SECONDS = 60

@@ -2,7 +2,7 @@
 //! Messages between brokers: the Core server against what two Artemis 2.44 brokers have sent each other, and against
 //! Hind's own encoder.
 //!
-//! conformance/interop/record_cluster.py has made the recordings: one line for each frame, `>` from the dialling broker.
+//! conformance/interop/clustering/record.py has made the recordings: one line for each frame, `>` from the dialling broker.
 
 use std::collections::VecDeque;
 use std::path::Path;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Edits of valid files get the verdict and the values that Artemis 2.44 gave them, or the difference is a listed one.
 //!
-//! `conformance/interop/record_config_edits.py` generates the edits and records Artemis's answers.
+//! `conformance/interop/differential/config/record.py` generates the edits and records Artemis's answers.
 
 mod listed;
 mod values;

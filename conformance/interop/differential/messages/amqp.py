@@ -7,9 +7,9 @@ from typing import Any
 import proton._reactor
 from proton import Data, Delivery, Described, ProtonException, Timeout, byte, float32, int32, short, symbol, timestamp, ubyte, uint, ulong
 
-from amqp_proton.client import Capability, Client
 from differential.messages.cell import Cell, modified_utf8, now_ms
 from differential.part import Answer, Run
+from support.qpid_proton import Capability, Client
 
 BODIES = ("string", "data", "data-in-parts", "json", "object", "binary", "map", "list", "sequence", "null", "number", "none", "bare",
           "jms-text")

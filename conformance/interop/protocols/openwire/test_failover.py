@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the brokers of a pair tell OpenWire clients, and what they do with replayed sends. ha.py has the real client."""
+"""What the brokers of a pair tell OpenWire clients, and what they do with replayed sends. ha/ has the real client."""
 
 import socket
 from contextlib import ExitStack

@@ -145,7 +145,7 @@ fn a_passive_broker_redirects_clients_whatever_their_first_request() {
         driver.sends_packet(1, first);
         let output = driver.output();
         assert_redirected_to_b(&driver, &output[0].1);
-        // A blocked call waits for its response even after a disconnect: `ha.py wrong-stop-a-first` took a minute.
+        // A blocked call waits for its response even after a disconnect: `wrong-stop-a-first` took a minute.
         assert!(matches!(&output[1], (1, Packet::Exception(it)) if it.code == code::UNBLOCKED));
         assert!(!driver.is_logging_in());
     }

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A replicated pair, or one over a shared store, under faults, with real clients that keep a ledger: is anything acknowledged lost?
+
+Without options these are the runs of CI. Any of the options below replaces them by one set-up with every scenario that suits it:
+
+    --pair=shared-store                  also replicated, or the name of an arbiter (witness, cluster, etcd …)
+    --scenario=cut --scenario=join       only these
+    --protocol=core-a --protocol=core-b  only these clients; -a and -b know one broker only
+    --isolation-policy=available         both brokers may serve for a while
+    --full                               long faults, and more load between them
+
+`--runs=10 --report=FILE` writes a Markdown table. pytest keeps the folder of a failed run, with instances, logs and ledgers.
+
+The two brokers and their clients each have a network namespace, so this needs root. The clients are stomp.py, paho-mqtt,
+python-qpid-proton, and the JMS clients of Artemis 2.44 (`core`), Artemis 2.57 (`core57`), Qpid (`amqp-jms`) and ActiveMQ Classic
+(`openwire`). If a fault leaves two brokers active, what stays on the wrong one counts as lost.
+
+With `--against=artemis`, Artemis 2.44 loses messages in `rolling-restart`, `cut-long` and `acceptor-stopped`.
+"""
+
+import subprocess
+from collections import defaultdict
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from ha.arbiter import ARBITERS
+from ha.node import Node, isolation_policy, policy
+from ha.programs import JMS_PROTOCOLS, PYTHON_PROTOCOLS, USUAL
+from ha.report import report
+from ha.run import FULL, SHORT, Run
+from ha.scenarios import SCENARIOS
+
+pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip")]
+
+
+class Setup(NamedTuple):
+    pair: str = "replicated"
+    protocols: list[str] = USUAL
+
+
+def suited(pair, full=False):
+    """The scenarios that run with such a pair unless others are named."""
+    return [name for name, it in SCENARIOS.items()
+            if (full or not it.long) and not it.part and (it.shared or pair != "shared-store") and (pair in ARBITERS or not it.arbitrated)]
+
+
+# Step of CI → its usual seconds, set-up and scenarios.
+CI = {
+    "restarts and kills": (400, Setup(), ["rolling-restart", "full-stop", "wrong-stop-a-first", "wrong-stop-b-first", "kill-active",
+                                          "kill-passive", "kill-both"]),
+    "network faults": (390, Setup(), ["suspend", "cut-to-b", "cut-to-a", "cut", "failback", "join", "acceptor-stopped"]),
+    "shared store": (380, Setup("shared-store"), suited("shared-store")),
+    "witness": (70, Setup("witness", PYTHON_PROTOCOLS), ["kill-active", "isolated-active"]),
+    "voting cluster": (70, Setup("cluster", PYTHON_PROTOCOLS), ["isolated-active", "arbiter-lacks-one"]),
+    "OpenWire": (70, Setup(protocols=["openwire"]), ["rolling-restart", "wrong-stop-b-first", "kill-active", "cut"]),
+}
+
+
+def pytest_generate_tests(metafunc):
+    option = metafunc.config.getoption
+    steps = CI
+    if any(map(option, ["--pair", "--scenario", "--protocol", "--isolation-policy", "--full"])):
+        setup = Setup(option("--pair") or "replicated", option("--protocol") or USUAL)
+        for given, known in [([setup.pair], ["replicated", "shared-store", *ARBITERS]), (option("--scenario"), SCENARIOS),
+                             (setup.protocols, [*PYTHON_PROTOCOLS, *JMS_PROTOCOLS])]:
+            assert set(given) <= set(known), f"{', '.join(given)}: choose from {', '.join(known)}"
+        steps = {setup.pair: (0, setup, option("--scenario") or suited(setup.pair, option("--full")))}
+    metafunc.parametrize(("setup", "scenario"), [
+        pytest.param(setup, SCENARIOS[name], id=f"{step}: {name}, run {number}",
+                     marks=[pytest.mark.step(step, seconds=seconds), pytest.mark.needs(*needs(setup))])
+        for step, (seconds, setup, names) in steps.items() for name in names for number in range(1, option("--runs") + 1)])
+
+
+def needs(setup):
+    has_java = setup.pair.startswith("zookeeper") or not JMS_PROTOCOLS.keys().isdisjoint(setup.protocols)
+    return ["mvn", "java"] * has_java + ["etcd"] * setup.pair.startswith("etcd")
+
+
+@pytest.fixture(scope="module")
+def outcomes(pytestconfig, program):
+    """Title of the scenario → its outcomes, for the table of --report."""
+    collected = defaultdict(list)
+    yield collected
+    if file := pytestconfig.getoption("--report"):
+        said = subprocess.run([program, "version"], capture_output=True, text=True, timeout=120, check=False).stdout
+        version = next((line.strip() for line in said.splitlines() if any(map(str.isdigit, line))), program.name)
+        Path(file).write_text(report(version, collected), encoding="utf-8")
+
+
+@pytest.fixture
+def arbiter(setup, network, program, tmp_path):
+    if setup.pair not in ARBITERS:
+        yield None
+        return
+    made = ARBITERS[setup.pair](network, program, tmp_path)
+    try:
+        made.start()
+        yield made
+    finally:
+        made.kill()
+
+
+@pytest.fixture
+def run(setup, network, arbiter, program, tmp_path, pytestconfig):
+    flags = ["--replicated"]
+    if setup.pair == "shared-store":
+        (tmp_path / "store").mkdir()
+        flags = ["--shared-store", "--failover-on-shutdown", "--data", str(tmp_path / "store")]
+    isolation = pytestconfig.getoption("--isolation-policy")
+    configure = policy(arbiter.policy, arbiter.connector) if arbiter and not isolation else isolation_policy(isolation)
+    nodes = [Node(network, name, program, tmp_path, flags + ["--backup"] * (name == "b"), configure) for name in "ab"]
+    made = Run(nodes, network, tmp_path, FULL if pytestconfig.getoption("--full") else SHORT, setup.protocols, arbiter)
+    yield made
+    made.end()
+    for node in nodes:
+        node.print_log()
+
+
+def test_nothing_acknowledged_is_lost(run, scenario, outcomes, pytestconfig):
+    outcome = run.play(scenario.play)
+    outcomes[scenario.title].append(outcome)
+    print(f"{outcome.acknowledged} acknowledged, lost: {outcome.lost or 'none'}, {outcome.late} late answers")
+    assert not outcome.broken_off, outcome.remarks
+    assert not outcome.lost
+    assert not outcome.late or pytestconfig.getoption("--isolation-policy") == "available", "a broker answered after its successor"
+    assert not outcome.restarts, outcome.remarks
