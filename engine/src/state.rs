@@ -91,7 +91,7 @@ pub struct State {
     pub prepared: PreparedBranches,
     /// The bindings of other nodes that must be known right after a start.
     pub(crate) remote_bindings: StoredBindings,
-    /// The queues of message groups, and the deleted retained messages.
+    /// What the node stores about other brokers.
     pub(crate) cluster_entries: ClusterEntries,
     /// The progress of the last merge.
     pub merged: Option<MergedRecord>,
@@ -196,10 +196,6 @@ impl State {
         self.work.spend(1);
         match record {
             Record::Branch(start) => self.branch = Some(start.clone()),
-            Record::Message(record) if StoredBindings::is_binding(record) => {
-                self.highest_id = self.highest_id.max(record.message.id.0);
-                self.remote_bindings.apply(&record.message, live);
-            }
             Record::Message(record) => self.apply_message(record, live),
             Record::Acknowledge { queue, message } => {
                 self.apply_acknowledge(*queue, *message, live)
@@ -251,6 +247,10 @@ impl State {
                 self.highest_id = self.highest_id.max(record.id.0);
                 self.apply_prepared(record, live);
             }
+            Record::CommitPart(record) => {
+                self.highest_id = self.highest_id.max(record.id.0);
+                self.apply_commit_part(record);
+            }
             Record::PreparedSend(record) => {
                 self.highest_id = self.highest_id.max(record.message.message.id.0);
                 self.apply_prepared_send(record);
@@ -258,8 +258,11 @@ impl State {
             Record::PreparedEnded(id) => self.apply_prepared_ended(*id, live),
             Record::Setting(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
-                self.apply_setting(record, live);
+                self.apply_setting(record);
             }
+            Record::ClusterEntry(_)
+            | Record::RemoteBinding(_)
+            | Record::RemoteBindingRemoved(_) => self.apply_to_cluster(record, live),
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
             Record::Merged(record) => self.merged = Some(*record),
             Record::PacketAcknowledged { flight, .. } => {
@@ -302,6 +305,24 @@ impl State {
     fn forget_duplicate_ids(&mut self, address: &str, live: &mut Liveness) {
         let forgotten = |sequence| live.dead(Key::DuplicateId(sequence));
         self.duplicates.remove(address, forgotten);
+    }
+
+    fn apply_to_cluster(&mut self, record: &Record, live: &mut Liveness) {
+        match record {
+            Record::ClusterEntry(entry) => {
+                self.highest_id = self.highest_id.max(entry.id.0);
+                self.cluster_entries.put(entry.clone(), live);
+            }
+            Record::RemoteBinding(record) => {
+                self.highest_id = self.highest_id.max(record.id.0);
+                self.remote_bindings.put(record);
+            }
+            Record::RemoteBindingRemoved(id) => {
+                self.highest_id = self.highest_id.max(id.0);
+                self.remote_bindings.remove(*id, live);
+            }
+            _ => {}
+        }
     }
 
     fn apply_to_pages(&mut self, record: &Record, live: &mut Liveness) {
@@ -491,10 +512,7 @@ impl State {
     pub fn record(&self, key: &Key) -> Option<Record> {
         Some(match key {
             Key::Branch => Record::Branch(self.branch.clone()?),
-            Key::Message(id) => {
-                let binding = || self.remote_bindings.record(*id);
-                Record::Message(self.message_record(*id).or_else(binding)?)
-            }
+            Key::Message(id) => Record::Message(self.message_record(*id)?),
             Key::DuplicateId(sequence) => Record::DuplicateId(self.duplicates.record(*sequence)?),
             Key::Address(id) => Record::Address(self.addresses.get(*id)?.record.clone()),
             Key::Queue(id) => Record::Queue(self.queues.get(*id)?.record.clone()),
@@ -506,13 +524,13 @@ impl State {
             Key::Subscription(id) => {
                 Record::Subscription(self.client_sessions.subscription_record(*id)?)
             }
-            Key::Prepared(id) => Record::Prepared(self.prepared_record(*id)?),
+            Key::Prepared(id) => self.prepared.record(*id)?,
             Key::PreparedSend(id) => Record::PreparedSend(self.prepared_send_record(*id)?),
-            Key::Setting(id) => Record::Setting(
-                self.made
-                    .record(*id)
-                    .or_else(|| self.cluster_entries.record(*id))?,
-            ),
+            Key::Setting(id) => match self.made.record(*id) {
+                Some(record) => Record::Setting(record),
+                None => Record::ClusterEntry(self.cluster_entries.get(*id)?.clone()),
+            },
+            Key::RemoteBinding(id) => Record::RemoteBinding(self.remote_bindings.get(*id)?.clone()),
             Key::Merged => Record::Merged(self.merged?),
         })
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use hind_engine::storage::history::{History, last_common};
 use hind_engine::storage::layout::{Reader, Sink};
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Manifest, Position};
 
 pub use hind_model::ha::NodeId;
 
@@ -20,6 +20,8 @@ pub use crate::compat::identity::*;
 const MAGIC: [u8; 8] = *b"HINDNODE";
 /// Version 1 had no [`HistoryEntry::highest_id`], and version 2 no peer address.
 const VERSION: u32 = 3;
+/// The same content in a store of level 3 or above. Level 1 reads no manifest, and refuses the store by this number.
+const VERSION_FROM_LEVEL_3: u32 = 4;
 /// Magic, version and checksum.
 const PREAMBLE: usize = 16;
 
@@ -261,11 +263,20 @@ impl NodeState {
         entry.expect("A4: a broker that claims or serves has an epoch in its history")
     }
 
-    /// The bytes of the file.
+    /// The bytes of the file, for a store that has not risen above level 2.
     pub fn encode(&self) -> Bytes {
+        self.encode_at(Level::INITIAL)
+    }
+
+    /// The bytes of the file for a store of this level.
+    #[doc(hidden)]
+    pub fn encode_at(&self, level: Level) -> Bytes {
         let mut out = BytesMut::with_capacity(256);
         out.put(&MAGIC);
-        out.u32(VERSION);
+        out.u32(match level >= Level::THIRD {
+            true => VERSION_FROM_LEVEL_3,
+            false => VERSION,
+        });
         out.u32(0);
         self.encode_fields(&mut out);
         let checksum = checksum(&out);
@@ -311,7 +322,7 @@ impl NodeState {
         }
         let entry = match version {
             1 => HistoryEntry::decode_first_format,
-            2 | VERSION => HistoryEntry::decode,
+            2 | VERSION | VERSION_FROM_LEVEL_3 => HistoryEntry::decode,
             _ => return Err(StateError::Newer(version)),
         };
         let state = Self::decode_fields(Reader(&bytes[PREAMBLE..]), entry, version >= 3);
@@ -355,6 +366,18 @@ impl NodeState {
         let last = self.history.last().map_or(0, |entry| entry.branch.epoch);
         last <= self.epoch && self.history.windows(2).all(ascends)
     }
+}
+
+/// The format level that the contents of `journal.manifest` and `node.state` state. Either may be empty or damaged.
+#[doc(hidden)]
+pub fn stated_level(manifest: &[u8], state: &[u8]) -> Level {
+    let is_raised =
+        NodeState::decode(state).is_ok() && state[8..12] == VERSION_FROM_LEVEL_3.to_le_bytes();
+    let of_state = match is_raised {
+        true => Level::THIRD,
+        false => Level::INITIAL,
+    };
+    Manifest::level(manifest).map_or(of_state, |level| level.max(of_state))
 }
 
 /// M1: the last position that two journals share, each given by its history and its last position.

@@ -7,7 +7,7 @@ use hind_engine::engine::{Engine, Turn};
 use hind_engine::notice::Notice;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, LateTail, Manifest, Position, Storage};
+use hind_engine::storage::{Branch, LateTail, Level, Manifest, Position, Storage};
 use hind_engine::work;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
@@ -81,6 +81,8 @@ pub(crate) enum Writer {
     Tail,
     /// An orderly stop.
     Mark,
+    /// The store rises to a higher format level.
+    Level,
 }
 
 impl Node {
@@ -465,7 +467,7 @@ impl Node {
         self.assert_gate();
         if let Some(batch) = self.storage.take_batch() {
             self.ship(&batch, effects);
-            effects.disk.push(Request::Batch(batch));
+            self.write_batch(batch, effects);
         }
         let asked = self.storage.asked().collect();
         self.ask_disk(asked, effects);
@@ -552,6 +554,7 @@ impl Node {
                     Writer::Pair => self.pair_written(now, effects),
                     Writer::Tail => self.tail_listed(effects),
                     Writer::Mark => self.end(true, effects),
+                    Writer::Level => {}
                 }
             }
             Completion::Page(_) | Completion::Large(_) => {
@@ -631,7 +634,11 @@ impl Node {
         writer: Writer,
         effects: &mut Effects,
     ) {
-        let state = self.identity.as_ref().expect(IDENTIFIED).encode();
+        let state = self
+            .identity
+            .as_ref()
+            .expect(IDENTIFIED)
+            .encode_at(self.checkpoint.level);
         self.write_manifest(manifest, Some(&state), effects);
         self.writers.push_back(writer);
         effects.disk.push(Request::WriteState(state));
@@ -662,6 +669,9 @@ impl Node {
             self.startup.salvaged.is_none(),
             "D3: a broker never serves from a damaged journal"
         );
+        if self.replication.is_none() && self.store.is_none() {
+            self.storage.allow_level(Level::HIGHEST);
+        }
         let entry = identity.history.last();
         self.storage.start(BranchStart {
             branch,

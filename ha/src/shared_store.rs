@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use hind_engine::management::facts::Backup;
 use hind_engine::notice::Notice;
+use hind_engine::storage::Level;
 use hind_engine::storage::request::Request;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
@@ -69,6 +70,8 @@ pub enum StoreEvent {
     Signed(FailoverIntent),
     /// The lock was lost although this process did not release it, for this reason.
     Lost(String),
+    /// The highest format level that the waiting peer has stated; `None` if it is absent, or states none.
+    OtherLevel(Option<Level>),
 }
 
 /// The status of the other broker of a shared store, as its lock shows it.
@@ -266,6 +269,9 @@ impl Node {
                     store.log_once(HaEvent::PrimaryReturns, effects);
                     self.stop_alone(now, effects);
                 }
+            }
+            StoreEvent::OtherLevel(level) => {
+                self.storage.allow_level(level.unwrap_or(Level::FIRST))
             }
             StoreEvent::Signed(FailoverIntent::Leaving) => {
                 store.is_leaving = true;

@@ -3,7 +3,8 @@
 //!
 //! The active broker locks `server.lock` and writes its [`Signature`] into it. Each broker also locks `primary.lock` or
 //! `backup.lock` while it runs, and writes its address there. So the active broker sees when the other one has started, and
-//! a stale file cannot pretend that.
+//! a stale file cannot pretend that. In the same way `primary-level.lock` or `backup-level.lock` holds the highest format
+//! level that the broker supports; a broker of level 2 or below has no such file.
 //!
 //! In an imported store `server.lock` keeps Artemis's node id. It is still locked, but the signature is in `hind-store.lock`.
 
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use hind_engine::storage::Level;
 use hind_ha::shared_store::{FailoverIntent, PeerStatus, Signature, StoreEvent};
 use hind_logging::catalogue::disks;
 use hind_logging::quota::Quota;
@@ -50,6 +52,8 @@ pub struct StoreLock {
 struct State {
     /// The lock of this broker's role.
     role: Option<LockFile>,
+    /// The lock of the file with this broker's format level.
+    level: Option<LockFile>,
     /// The lock of the store.
     store: Option<LockFile>,
     /// Beside it in an imported store: the lock of `server.lock`.
@@ -111,10 +115,15 @@ impl StoreLock {
         thread::Builder::new()
             .name("hind-store".to_owned())
             .spawn(move || {
-                let mut last = None;
+                let (mut last, mut last_level) = (None, None);
                 while let Some((event, pause)) = lock.poll(clock.monotonic()) {
+                    let is_active = matches!(event, Some(StoreEvent::Other(_)));
+                    let level = is_active.then(|| lock.other_level()).flatten();
+                    if std::mem::replace(&mut last_level, level) != level {
+                        notify(StoreEvent::OtherLevel(level));
+                    }
                     // Every event is passed on, except an unchanged state of the other broker.
-                    let is_new = !matches!(event, Some(StoreEvent::Other(_))) || event != last;
+                    let is_new = !is_active || event != last;
                     if let Some(event) = event.filter(|_| is_new) {
                         last = Some(event.clone());
                         notify(event);
@@ -164,6 +173,12 @@ impl StoreLock {
         };
         if state.role.is_none() {
             return Some(StoreEvent::Held(now, signature()));
+        }
+        if state.level.is_none() {
+            // Until this succeeds, the other broker keeps the store at its level.
+            let line = format!("{}\n", Level::HIGHEST);
+            let file = LockFile::lock_at(&self.level_path(self.primary)).ok();
+            state.level = file.filter(|file| file.write(line.as_bytes()).is_ok());
         }
         match self.lock_store() {
             Ok((lock, server)) => {
@@ -296,6 +311,23 @@ impl StoreLock {
             "backup.lock"
         };
         self.directory.join(name)
+    }
+
+    fn level_path(&self, primary: bool) -> PathBuf {
+        self.directory.join(match primary {
+            true => "primary-level.lock",
+            false => "backup-level.lock",
+        })
+    }
+
+    /// The highest format level of the other broker, if it is running and has written one.
+    fn other_level(&self) -> Option<Level> {
+        let path = self.level_path(!self.primary);
+        let text = LockFile::is_locked(&path)
+            .ok()?
+            .then(|| read(&path))?
+            .ok()?;
+        text.strip_suffix('\n')?.parse().ok().map(Level)
     }
 
     fn own_line(&self) -> String {

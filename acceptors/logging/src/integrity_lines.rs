@@ -13,6 +13,14 @@ pub fn line(event: &Integrity) -> Line {
             "The journal has no current manifest, so missing files cannot be detected at this start. Writing \
              journal.manifest: the data directory is now at format level {level}."
         )),
+        Integrity::LevelRaised(level) => Line::server_info(format!(
+            "The data directory rises to format level {level}, because it gets its first record of that level. Versions of \
+             Hind that do not support level {level} can no longer open it, or replicate it."
+        )),
+        Integrity::PeerTooOld { peer, supported, needed } => pair::PEER_REFUSED.line(format!(
+            "Refused to replicate to {peer}: it supports format level {supported}, and this broker's data has level {needed}. \
+             This broker serves without a backup. Upgrade {peer} to this version of Hind; it then joins by itself."
+        )),
         Integrity::StateRestored(why) => integrity::STATE_RESTORED.line(format!(
             "{why}. Using its copy in journal.manifest; no message is affected."
         )),

@@ -132,7 +132,6 @@ impl Announcement {
     }
 
     fn common_properties(&self, filter: &str) -> PropertiesBuilder {
-        // With capacity for the member's name in a stored binding: growing would double the memory that it keeps.
         const NAMES_AND_NUMBERS: usize = 240;
         let mut properties = PropertiesBuilder::with_capacity(NAMES_AND_NUMBERS + self.text_len());
         properties.push(ADDRESS, Value::Text(&self.address));

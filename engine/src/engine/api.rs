@@ -168,7 +168,10 @@ impl Engine {
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
-        let is_branch = matches!(item, Item::Record(Record::Prepared(_)));
+        let is_branch = matches!(
+            item,
+            Item::Record(Record::Prepared(_) | Record::CommitPart(_))
+        );
         self.router.cx.skip_ids_of_peer(turn.now.wall);
         merge_item(&mut self.router, target, item, body, turn);
         if is_branch {

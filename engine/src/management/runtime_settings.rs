@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Stores and removes the settings that operators create at run time.
+//! Stores and removes the settings, connectors and bridges that operators create at run time.
 
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
+use crate::context::Context;
 use crate::routing::Router;
-use crate::storage::record::{Record, SettingKind, SettingRecord};
+use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
 use crate::turn::Turn;
 
-/// The maximum number of run-time settings: each change copies all of them.
+/// The maximum number of run-time settings, connectors and bridges: each change of a setting copies all settings.
 const SETTINGS_MAX: usize = 10_000;
 
 /// Stores a setting, replacing one of the same kind and name. The caller has validated its text.
@@ -22,13 +23,14 @@ pub(super) fn store_setting(
     text: String,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let existing = &router.cx.state.made;
-    let known = existing.named(kind, name).map(|record| record.id);
-    if known.is_none() && existing.0.len() >= SETTINGS_MAX {
-        return Err(Refusal::LimitReached("settings created through management"));
-    }
+    let known = router
+        .cx
+        .state
+        .made
+        .named(kind, name)
+        .map(|record| record.id);
     let record = SettingRecord {
-        id: known.unwrap_or_else(|| SettingId(router.cx.new_id(turn))),
+        id: known.map_or_else(|| new_id(&mut router.cx, turn), Ok)?,
         kind,
         name: name.into(),
         text: text.into(),
@@ -53,6 +55,53 @@ pub(super) fn remove_setting(
     router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, from, kind, turn);
     true
+}
+
+/// Stores a connector or a bridge, replacing one of the same name. The caller has validated its value.
+///
+/// # Errors
+/// As for [`store_setting`].
+pub(super) fn store_entry(
+    cx: &mut Context,
+    from: ConnectionId,
+    (table, name): (Table, &str),
+    value: &str,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let known = cx.state.cluster_entries.of(table).get(name).map(|it| it.id);
+    let entry = ClusterEntry {
+        id: known.map_or_else(|| new_id(cx, turn), Ok)?,
+        table,
+        key: name.into(),
+        time: 0,
+        value: value.into(),
+    };
+    cx.commit(Some(from), &[Record::ClusterEntry(entry)], true, turn);
+    Ok(())
+}
+
+/// Removes a connector or a bridge. Returns whether it existed.
+pub(super) fn remove_entry(
+    cx: &mut Context,
+    from: ConnectionId,
+    (table, name): (Table, &str),
+    turn: &mut Turn<'_>,
+) -> bool {
+    let Some(id) = cx.state.cluster_entries.of(table).get(name).map(|it| it.id) else {
+        return false;
+    };
+    cx.commit(Some(from), &[Record::SettingRemoved(id)], true, turn);
+    true
+}
+
+/// The id of a new setting, connector or bridge, unless there are [`SETTINGS_MAX`] already.
+fn new_id(cx: &mut Context, turn: &mut Turn<'_>) -> Result<SettingId, Refusal> {
+    let entries = |table| cx.state.cluster_entries.of(table).len();
+    if cx.state.made.0.len() + entries(Table::Connectors) + entries(Table::Bridges) >= SETTINGS_MAX
+    {
+        return Err(Refusal::LimitReached("settings created through management"));
+    }
+    Ok(SettingId(cx.new_id(turn)))
 }
 
 /// Makes a changed setting take effect.

@@ -10,13 +10,12 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 use hind_model::settings::ClusterSettings;
 
-use super::broker::{bridges, connectors};
+use super::broker::connectors;
 use crate::bridge::group_name;
 use crate::failure::Failure;
 use crate::settings::bridge_json::{self, References};
 use crate::settings::{address_json, divert_json, security_json};
-use crate::state::cluster_entries::{Entry, Table};
-use crate::storage::record::{Record, SettingKind, SettingRecord};
+use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
 
 fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record {
     Record::Setting(SettingRecord {
@@ -24,6 +23,16 @@ fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record 
         kind,
         name: name.into(),
         text: value.to_string().into(),
+    })
+}
+
+fn entry(id: SettingId, table: Table, key: &str, value: &str, time: u64) -> Record {
+    Record::ClusterEntry(ClusterEntry {
+        id,
+        table,
+        key: key.into(),
+        time,
+        value: value.into(),
     })
 }
 
@@ -68,8 +77,7 @@ pub fn divert(id: SettingId, json: &Json) -> Result<Record, String> {
 /// A connector and its record; `None` unless the URL is `tcp://HOST[:PORT][?NAME=VALUE;…]`.
 pub fn connector(id: SettingId, name: &str, url: &str) -> Option<(Record, Connector)> {
     let connector = connectors::parse(name, url)?;
-    let name = [connectors::PREFIX, name].concat();
-    Some((record(id, connectors::KIND, &name, &url.into()), connector))
+    Some((entry(id, Table::Connectors, name, url, 0), connector))
 }
 
 /// A bridge, from the JSON of `createBridge`. `added` are the connectors that management has added.
@@ -94,18 +102,16 @@ pub fn bridge(
         cluster,
     };
     let bridge = bridge_json::parse(json, &references)?;
-    let name = [bridges::PREFIX, &bridge.name].concat();
-    Ok(record(id, bridges::KIND, &name, &json.to_string().into()))
+    Ok(entry(
+        id,
+        Table::Bridges,
+        &bridge.name,
+        &json.to_string(),
+        0,
+    ))
 }
 
 /// A decision of the `LOCAL` grouping handler at `time`, ms since 1970. `key` is a group id, a dot and a routing name.
 pub fn group(id: SettingId, key: &str, cluster_name: &str, time: u64) -> Record {
-    let entry = Entry {
-        id,
-        table: Table::Groups,
-        key: key.into(),
-        time,
-        value: cluster_name.into(),
-    };
-    entry.record()
+    entry(id, Table::Groups, key, cluster_name, time)
 }

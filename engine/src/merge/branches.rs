@@ -17,7 +17,7 @@ use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
 use crate::state::State;
-use crate::state::commit_part::{CommitPart, Decision, StoredParts};
+use crate::state::commit_part::{Decision, StoredParts};
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
 use crate::transaction::end::undo_operations;
@@ -78,17 +78,19 @@ pub(super) fn end_finished_branches(
     waiting: &[PreparedId],
     turn: &mut Turn<'_>,
 ) {
-    let commits = router.cx.state.prepared.commit_parts();
-    let branches = router.cx.state.prepared.iter().map(|(record, _)| record);
+    let state = &router.cx.state;
+    let commits = state.prepared.commit_parts();
+    let branches = state.prepared.iter().map(|(record, _)| record);
     let ended = branches.filter(|record| {
         let is_common = !target.is_new(record.id.0) && record.heuristic.is_none();
         // A job is applying or discarding the other parts.
-        let is_idle = commit_of(&commits, record).is_none_or(|it| it.decision == Decision::InDoubt);
+        let is_idle =
+            commit_of(state, &commits, record).is_none_or(|it| it.decision == Decision::InDoubt);
         is_common && is_idle && !waiting.contains(&record.id)
     });
     let mut ended: Vec<PreparedRecord> = ended.cloned().collect();
     // A branch ends before its parts, so that a crash cannot leave it in doubt with only some of them.
-    ended.sort_by_key(|record| CommitPart::of(&record.xid).is_some());
+    ended.sort_by_key(|record| state.prepared.part(record.id).is_some());
     for PreparedRecord {
         id, acknowledged, ..
     } in ended
@@ -107,19 +109,33 @@ pub(super) fn end_finished_branches(
     }
 }
 
-/// Merges a branch that only the source has prepared, or that was ended heuristically there.
+/// Merges a branch or a part that only the source has prepared, or a branch that was ended heuristically there.
 pub(super) fn adopt_branch(
     router: &mut Router,
     target: &mut MergeTarget,
-    record: PreparedRecord,
+    mut record: Record,
     turn: &mut Turn<'_>,
 ) {
+    let prepared = &router.cx.state.prepared;
+    let (is_known, its_id, its_acknowledged) = match &mut record {
+        Record::Prepared(it) => (
+            prepared.named(&it.xid).is_some(),
+            &mut it.id,
+            &mut it.acknowledged,
+        ),
+        Record::CommitPart(it) => (
+            prepared.parts().contains_key(&it.part),
+            &mut it.id,
+            &mut it.acknowledged,
+        ),
+        _ => unreachable!("only branches and parts are adopted"),
+    };
     let pieces = std::mem::take(&mut target.branches.pieces);
     let Progress { message, .. } = &mut target.progress;
-    *message = (*message).max(MessageId(record.id.0));
+    *message = (*message).max(MessageId(its_id.0));
     let bodies = pieces.iter().map(|(_, body)| *body);
     bodies.for_each(|body| release_body(&mut router.cx, body));
-    if router.cx.state.prepared.named(&record.xid).is_some() {
+    if is_known {
         return;
     }
     let id = PreparedId(router.cx.new_id(turn));
@@ -150,11 +166,8 @@ pub(super) fn adopt_branch(
         mut unit,
         acknowledged,
     } = adoption;
-    unit.push(Record::Prepared(PreparedRecord {
-        id,
-        acknowledged: acknowledged.clone(),
-        ..record
-    }));
+    (*its_id, *its_acknowledged) = (id, acknowledged.clone());
+    unit.push(record);
     unit.push(target.progress());
     router.cx.commit(None, &unit, true, turn);
     for (queue, message) in acknowledged {
@@ -205,10 +218,11 @@ fn adopt_acknowledgement(
 
 /// The commit of which a branch is a part.
 fn commit_of<'a>(
+    state: &State,
     commits: &'a BTreeMap<u128, StoredParts>,
     record: &PreparedRecord,
 ) -> Option<&'a StoredParts> {
-    commits.get(&CommitPart::of(&record.xid)?.commit)
+    commits.get(&state.prepared.part(record.id)?.commit)
 }
 
 /// The branches that the target lacks or that were ended heuristically. Parts count only if they were committed here alone,
@@ -217,7 +231,7 @@ fn diverged(state: &State, highest_id: u64) -> impl Iterator<Item = &PreparedRec
     let commits = state.prepared.commit_parts();
     let is_new = move |id: &PreparedId| id.0 > highest_id;
     let branches = state.prepared.iter().map(|(record, _)| record);
-    branches.filter(move |record| match commit_of(&commits, record) {
+    branches.filter(move |record| match commit_of(state, &commits, record) {
         Some(it) => it.decision == Decision::Committed && it.branches.last().is_some_and(is_new),
         None => is_new(&record.id) || record.heuristic.is_some(),
     })
@@ -240,7 +254,8 @@ pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
     let commits = state.prepared.commit_parts();
     let branches = state.prepared.iter().map(|(record, _)| record);
     let waiting = branches.filter(|it| {
-        let is_discarded = commit_of(&commits, it).is_some_and(|it| it.decision == Decision::None);
+        let is_discarded =
+            commit_of(state, &commits, it).is_some_and(|it| it.decision == Decision::None);
         it.id.0 <= highest_id && it.heuristic.is_none() && !is_discarded
     });
     Item::Branches(waiting.map(|record| record.id).collect())
@@ -248,7 +263,7 @@ pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
 
 /// The items that describe the branch with this id; `None` if the id is not a branch's.
 pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
-    let record = state.prepared_record(id)?;
+    let record = state.prepared.record(id)?;
     let contents = || state.prepared.contents(id);
     let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
     let acknowledged = acknowledged.filter_map(|(queue, message)| {
@@ -260,6 +275,6 @@ pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
     let sends = sends.cloned().map(Record::PreparedSend);
     let pieces = acknowledged.chain(sends).map(Item::OfBranch);
     let mut items: Vec<Item> = pieces.collect();
-    items.push(Item::Record(Record::Prepared(record)));
+    items.push(Item::Record(record));
     Some(items)
 }

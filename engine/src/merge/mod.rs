@@ -17,8 +17,8 @@ use hind_model::message::LargeBody;
 
 use crate::storage::index_set::IndexSet;
 use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{MergedRecord, Neighbours, Record};
-use crate::storage::{Branch, Position};
+use crate::storage::record::{MergedRecord, Neighbours, Record, kind, level_2};
+use crate::storage::{Branch, Level, Position};
 
 #[doc(hidden)]
 pub use crate::compat::merge::*;
@@ -87,14 +87,20 @@ impl Item {
         message.body.large()
     }
 
-    /// Encodes the item for [`Item::decode`].
+    /// Encodes the item for [`Item::decode`] at any format level.
     pub fn encode(&self) -> Bytes {
+        self.encode_at(Level::FIRST)
+    }
+
+    /// Encodes the item for a broker that supports this level.
+    #[doc(hidden)]
+    pub fn encode_at(&self, level: Level) -> Bytes {
         let mut out = BytesMut::with_capacity(256);
         match self {
-            Self::Record(record) => encode(record, &mut out),
+            Self::Record(record) => encode(record, level, &mut out),
             Self::OfBranch(record) => {
                 out.u8(OF_BRANCH);
-                encode(record, &mut out);
+                encode(record, level, &mut out);
             }
             Self::Branches(waiting) => {
                 out.u8(BRANCHES);
@@ -170,7 +176,10 @@ impl Item {
     }
 }
 
-fn encode(record: &Record, out: &mut BytesMut) {
+fn encode(record: &Record, level: Level, out: &mut BytesMut) {
+    let is_too_new = kind::level(record.kind()) > level;
+    let form = is_too_new.then(|| level_2::form_of(record)).flatten();
+    let record = form.as_ref().unwrap_or(record);
     out.u8(record.kind());
     record.encode_envelope(out);
     out.put(record.body().map_or(&[], |body| body));
@@ -192,6 +201,25 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::commit_part::BranchName;
+    use crate::storage::record::{CommitPart, PartKind};
+
+    #[test]
+    fn a_part_is_sent_in_the_form_that_the_peer_reads() {
+        let part = CommitPart {
+            commit: 1,
+            index: 2,
+            kind: PartKind::Last,
+        };
+        let item = Item::Record(BranchName::Part(part).record(PreparedId(3), 4, Vec::new()));
+        for (level, kind) in [(Level(2), kind::PREPARED), (Level(3), kind::COMMIT_PART)] {
+            let bytes = item.encode_at(level);
+            assert_eq!(
+                (bytes[0], Item::decode(&bytes).as_ref()),
+                (kind, Some(&item))
+            );
+        }
+    }
 
     #[test]
     fn items_come_back_and_no_bytes_make_the_reader_panic() {

@@ -160,7 +160,9 @@ pub(crate) fn merge_item(
             target.progress.place = Some(record.place);
             merge_message(router, target, &record.message, body, turn);
         }
-        Item::Record(Record::Prepared(record)) => adopt_branch(router, target, record, turn),
+        Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
+            adopt_branch(router, target, record, turn)
+        }
         Item::Record(Record::Retained(record)) => merge_retained(router, &record, body, turn),
         Item::Record(Record::DuplicateId(record)) => {
             merge_duplicate_id(&mut router.cx, record, turn)

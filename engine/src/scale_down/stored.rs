@@ -9,8 +9,7 @@ use std::sync::Arc;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::context::Context;
-use crate::state::cluster_entries::{Entry, Table};
-use crate::storage::record::Record;
+use crate::storage::record::{ClusterEntry, Record, Table};
 use crate::turn::Turn;
 
 /// The target that takes the messages of a node.
@@ -23,7 +22,7 @@ pub(super) struct StoredTarget {
 
 /// The target of the unfinished hand-over of a node's messages.
 pub(super) fn target_of(cx: &Context, node: &str) -> Option<StoredTarget> {
-    let entry = cx.state.cluster_entries.scale_downs.get(node)?;
+    let entry = cx.state.cluster_entries.of(Table::ScaleDowns).get(node)?;
     let (address, node_id) = entry.value.split_once(' ')?;
     Some(StoredTarget {
         node_id: node_id.into(),
@@ -39,19 +38,19 @@ pub(super) fn store(
     link: Option<ConnectionId>,
     turn: &mut Turn<'_>,
 ) {
-    let entry = Entry {
+    let entry = ClusterEntry {
         id: SettingId(cx.new_id(turn)),
         table: Table::ScaleDowns,
         key: node,
         time: turn.now.wall,
         value: format!("{} {}", target.address, target.node_id).into(),
     };
-    cx.commit(link, &[entry.record()], true, turn);
+    cx.commit(link, &[Record::ClusterEntry(entry)], true, turn);
 }
 
 /// Records that the hand-over of a node's messages is over.
 pub(super) fn remove(cx: &mut Context, node: &str, turn: &mut Turn<'_>) {
-    if let Some(id) = (cx.state.cluster_entries.scale_downs.get(node)).map(|it| it.id) {
+    if let Some(id) = (cx.state.cluster_entries.of(Table::ScaleDowns).get(node)).map(|it| it.id) {
         cx.commit(None, &[Record::SettingRemoved(id)], true, turn);
     }
 }

@@ -86,11 +86,10 @@ impl State {
             line.hash(&mut digest.0);
         }
         digest.add(format_args!("{:?} {:?}", self.made, self.merged));
-        for (id, properties) in self.remote_bindings.iter() {
-            (id, properties.encoded()).hash(&mut digest.0);
+        for binding in self.remote_bindings.iter() {
+            binding.hash(&mut digest.0);
         }
-        let entries = &self.cluster_entries;
-        for entry in entries.groups.after(0).chain(entries.deletions.after(0)) {
+        for entry in self.cluster_entries.iter() {
             (entry.id, &entry.key, entry.time, &entry.value).hash(&mut digest.0);
         }
         for message in self.retained.iter() {

@@ -9,17 +9,21 @@ use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 use hind_model::message::Message;
 
 use super::State;
-use super::commit_part::CommitPart;
+use super::commit_part::BranchName;
 use crate::address::ledger::{Ledger, weight};
 use crate::session::transaction::Operation;
 use crate::storage::Liveness;
-use crate::storage::record::{Key, PreparedRecord, PreparedSendRecord};
+use crate::storage::record::{
+    CommitPart, CommitPartRecord, Key, PreparedRecord, PreparedSendRecord, Record, level_2,
+};
 
-/// An XA branch that is in doubt, or that an operator has ended heuristically.
+/// An XA branch that is in doubt, or that an operator has ended heuristically; or a part of a large commit.
 #[derive(Debug, Default)]
 pub struct PreparedBranch {
-    /// Its journal record; `None` only during replay.
+    /// Its journal record; `None` only during replay. That of a part has an XID only for [`PreparedBranches::iter`] to list.
     record: Option<PreparedRecord>,
+    /// Set for a part of a large commit.
+    part: Option<CommitPart>,
     /// The messages that it sends, in order.
     sends: BTreeMap<MessageId, PreparedSendRecord>,
     /// Settlements that are not in the journal: of non-durable messages, or other than acknowledgements. A restart loses them,
@@ -81,17 +85,18 @@ impl PreparedBranch {
 
 /// All prepared XA branches.
 ///
-/// *Invariants*: `by_xid` has exactly the branches with a record; `memory` is the total weight of their messages; the ids of a
-/// branch's messages lie between its own id and that of the next branch.
+/// *Invariants*: each branch with a record is in `by_xid` or, if it is a part, in `by_part`; `memory` is the total weight of
+/// their messages; the ids of a branch's messages lie between its own id and that of the next branch.
 #[derive(Debug, Default)]
 pub struct PreparedBranches {
     branches: BTreeMap<PreparedId, PreparedBranch>,
     by_xid: BTreeMap<Xid, PreparedId>,
+    by_part: BTreeMap<CommitPart, PreparedId>,
     memory: Ledger,
 }
 
 impl PreparedBranches {
-    /// The branch with that XID.
+    /// The client's branch with that XID.
     pub fn named(&self, xid: &Xid) -> Option<(&PreparedRecord, &PreparedBranch)> {
         self.get(*self.by_xid.get(xid)?)
     }
@@ -102,6 +107,25 @@ impl PreparedBranches {
         Some((branch.record.as_ref()?, branch))
     }
 
+    /// The place in its transaction of the branch with that id, if it is a part.
+    pub(crate) fn part(&self, id: PreparedId) -> Option<CommitPart> {
+        self.branches.get(&id)?.part
+    }
+
+    /// The ids of all parts.
+    pub(crate) fn parts(&self) -> &BTreeMap<CommitPart, PreparedId> {
+        &self.by_part
+    }
+
+    /// The journal record of a branch or a part.
+    pub(crate) fn record(&self, id: PreparedId) -> Option<Record> {
+        let (record, branch) = self.get(id)?;
+        Some(match branch.part {
+            Some(part) => BranchName::Part(part).record(id, record.at, record.acknowledged.clone()),
+            None => Record::Prepared(record.clone()),
+        })
+    }
+
     /// All branches, in the order in which they were prepared.
     pub fn iter(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
         let branches = self.branches.values();
@@ -110,8 +134,7 @@ impl PreparedBranches {
 
     /// The branches of transaction managers: [`PreparedBranches::iter`] without the parts of large commits.
     pub fn of_clients(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
-        self.iter()
-            .filter(|(it, _)| CommitPart::of(&it.xid).is_none())
+        self.iter().filter(|(_, branch)| branch.part.is_none())
     }
 
     /// The number of branches.
@@ -169,14 +192,19 @@ impl PreparedBranches {
             let Some(record) = &branch.record else {
                 continue;
             };
-            assert_eq!(self.by_xid.get(&record.xid), Some(id), "{}", record.xid);
+            let indexed = match &branch.part {
+                Some(part) => self.by_part.get(part),
+                None => self.by_xid.get(&record.xid),
+            };
+            assert_eq!(indexed, Some(id), "{}", record.xid);
             named.insert(*id);
             let over = record.heuristic.is_some();
             let nothing = branch.sends.is_empty() && record.acknowledged.is_empty();
             assert!(!over || nothing, "{} is over", record.xid);
         }
         assert_eq!(self.memory, memory, "prepared branches: ledger");
-        assert_eq!(self.by_xid.len(), named.len(), "prepared branches: names");
+        let indexed = self.by_xid.len() + self.by_part.len();
+        assert_eq!(indexed, named.len(), "prepared branches: names");
     }
 }
 
@@ -191,6 +219,13 @@ impl State {
             let sends = std::mem::take(&mut branch.sends);
             self.release_prepared_sends(sends, live);
         }
+    }
+
+    pub(crate) fn apply_commit_part(&mut self, record: &CommitPartRecord) {
+        let branch = self.prepared.branches.entry(record.id).or_default();
+        branch.record = Some(level_2::branch_of(record));
+        branch.part = Some(record.part);
+        self.prepared.by_part.insert(record.part, record.id);
     }
 
     pub(crate) fn apply_prepared_send(&mut self, record: &PreparedSendRecord) {
@@ -208,7 +243,9 @@ impl State {
         let Some(branch) = self.prepared.branches.remove(&id) else {
             return;
         };
-        if let Some(record) = branch.record {
+        if let Some(part) = branch.part {
+            self.prepared.by_part.remove(&part);
+        } else if let Some(record) = branch.record {
             self.prepared.by_xid.remove(&record.xid);
         }
         self.release_prepared_sends(branch.sends, live);
@@ -236,7 +273,7 @@ impl State {
         branch.sends.get(&id).cloned()
     }
 
-    /// The record of a branch.
+    /// The record of a client's branch.
     pub(crate) fn prepared_record(&self, id: PreparedId) -> Option<PreparedRecord> {
         self.prepared.branches.get(&id)?.record.clone()
     }

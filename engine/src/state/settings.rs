@@ -10,12 +10,11 @@ use hind_model::settings::ClusterSettings;
 use hind_model::settings::matches::MatchSet;
 
 use super::State;
-use super::cluster_entries::Entry;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
 use crate::storage::Liveness;
-use crate::storage::record::{Key, SettingKind, SettingRecord};
+use crate::storage::record::{Key, SettingKind, SettingRecord, Table, level_2};
 
 /// One merged value for all addresses that have the same matches.
 #[derive(Debug, Default)]
@@ -44,16 +43,25 @@ impl MergedSettings {
 }
 
 impl State {
-    /// Adds or replaces a run-time setting, or a cluster entry.
-    pub(crate) fn apply_setting(&mut self, record: &SettingRecord, live: &mut Liveness) {
-        if let Some(entry) = Entry::read(record) {
-            return self.cluster_entries.put(entry, live);
-        }
+    /// The security settings, connectors and bridges that management has created, oldest first. A connector or a bridge is a
+    /// security setting with a reserved name, as the data tools have listed it since format level 2.
+    #[doc(hidden)]
+    pub fn listed_security_settings(&self) -> Vec<SettingRecord> {
+        let tables = [Table::Connectors, Table::Bridges].map(|it| self.cluster_entries.of(it));
+        let entries = tables.into_iter().flat_map(|entries| entries.after(0));
+        let settings = self.made.of(SettingKind::Security).cloned();
+        let mut all = Vec::from_iter(settings.chain(entries.map(level_2::setting_of)));
+        all.sort_by_key(|record| record.id);
+        all
+    }
+
+    /// Adds or replaces a run-time setting.
+    pub(crate) fn apply_setting(&mut self, record: &SettingRecord) {
         self.made.0.insert(record.id, record.clone());
         self.put_override(record.kind, &record.name, Some(&record.text));
     }
 
-    /// Removes a run-time setting, so that the configured one applies again.
+    /// Removes a cluster entry, or a run-time setting so that the configured one applies again.
     pub(crate) fn apply_setting_removed(&mut self, id: SettingId, live: &mut Liveness) {
         if let Some(record) = self.made.0.remove(&id) {
             self.put_override(record.kind, &record.name, None);

@@ -15,8 +15,14 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// Adds the journal manifest, and the peer messages that repair a broker from its peer.
     pub const REPAIR: Self = Self(2);
+    /// Adds record kinds for cluster entries, remote bindings and the parts of large commits.
+    #[doc(hidden)]
+    pub const THIRD: Self = Self(3);
     /// The highest level that this build reads and writes.
-    pub const HIGHEST: Self = Self::REPAIR;
+    pub const HIGHEST: Self = Self::THIRD;
+    /// The level of a store until it needs a record of a higher one.
+    #[doc(hidden)]
+    pub const INITIAL: Self = Self::REPAIR;
 }
 
 impl fmt::Display for Level {

@@ -12,7 +12,6 @@ use crate::context::Context;
 use crate::routing::{Router, Target};
 use crate::session::Session;
 use crate::session::transaction::Operation;
-use crate::state::commit_part::CommitPart;
 use crate::storage::record::{Heuristic, PreparedRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -144,9 +143,7 @@ impl Transactions {
 
 /// The id of a prepared branch that has no heuristic outcome.
 pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError> {
-    let named = cx.state.prepared.named(xid);
-    let named = named.filter(|_| CommitPart::of(xid).is_none());
-    let (record, _) = named.ok_or(XaError::Unknown)?;
+    let (record, _) = cx.state.prepared.named(xid).ok_or(XaError::Unknown)?;
     match record.heuristic {
         None => Ok(record.id),
         Some(Heuristic::Committed) => Err(XaError::HeuristicallyCommitted),

@@ -10,8 +10,8 @@ use hind_model::id::{ConnectionId, MessageId, PreparedId, Xid};
 
 use super::large_commit::{LargeCommits, Requester};
 use crate::context::Context;
-use crate::state::commit_part::{CommitPart, PartKind};
-use crate::storage::record::{PreparedRecord, Record};
+use crate::state::commit_part::BranchName;
+use crate::storage::record::{CommitPart, PartKind, PreparedRecord, Record};
 use crate::turn::{Turn, Unit};
 
 impl LargeCommits {
@@ -32,7 +32,8 @@ impl LargeCommits {
         let mut unit = Unit::from_iter([last, Record::PreparedEnded(link)]);
         if commits {
             let (id, kind) = (PreparedId(cx.new_id(turn)), PartKind::Last);
-            unit.push(empty_branch(id, CommitPart { kind, ..name }.xid(), turn));
+            let last_part = BranchName::Part(CommitPart { kind, ..name });
+            unit.push(last_part.record(id, turn.now.wall, Vec::new()));
             parts.push(id);
         }
         let sync = cx.settings.sync_transactional;
@@ -57,21 +58,11 @@ pub(super) fn write_link(
     let (link, branch) = (PreparedId(cx.new_id(turn)), PreparedId(cx.new_id(turn)));
     assert_eq!(link.0 + 1, branch.0, "a link precedes its branch");
     let unit = [
-        empty_branch(link, name.xid(), turn),
-        empty_branch(branch, xid.clone(), turn),
+        BranchName::Part(name).record(link, turn.now.wall, Vec::new()),
+        BranchName::Client(xid).record(branch, turn.now.wall, Vec::new()),
     ];
     let sync = cx.settings.sync_transactional;
     cx.commit(Some(from), &unit, sync, turn);
-}
-
-fn empty_branch(id: PreparedId, xid: Xid, turn: &Turn<'_>) -> Record {
-    Record::Prepared(PreparedRecord {
-        id,
-        xid,
-        at: turn.now.wall,
-        heuristic: None,
-        acknowledged: Vec::new(),
-    })
 }
 
 /// Rewrites each branch that is stored in parts as an ordinary one. A backup of level 1 would commit it without its parts.

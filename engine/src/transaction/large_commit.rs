@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Commits a transaction that is too large for one turn, a part per turn. FORMAT.md, "Large commits".
 //!
-//! Each part is first stored as a prepared branch. Storing the last one commits the transaction; then the parts are
+//! Each part is first stored like a prepared branch. Storing the last one commits the transaction; then the parts are
 //! applied in order. After a crash or failover, the parts are applied if the last one is among them and discarded if not.
 //! The parts of a [large XA branch](super::large_branch) are stored, applied and discarded in the same way.
 
@@ -21,8 +21,8 @@ use super::prepare::write_prepared;
 use crate::context::Context;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
-use crate::state::commit_part::{CommitPart, Decision, PartKind};
-use crate::storage::record::Record;
+use crate::state::commit_part::{BranchName, Decision};
+use crate::storage::record::{CommitPart, PartKind, Record};
 use crate::storage::{Level, Position};
 use crate::turn::Turn;
 
@@ -334,7 +334,8 @@ impl LargeCommit {
             },
         };
         release_bodies(&mut router.cx, &part);
-        let stored = write_prepared(&mut router.cx, requester.from, &name.xid(), part, turn);
+        let branch = BranchName::Part(name);
+        let stored = write_prepared(&mut router.cx, requester.from, branch, part, turn);
         self.parts.push_back(stored);
         if !operations.is_empty() {
             return;

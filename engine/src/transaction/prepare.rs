@@ -17,7 +17,8 @@ use crate::context::Context;
 use crate::queue::Entry;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
-use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
+use crate::state::commit_part::BranchName;
+use crate::storage::record::{MessageRecord, PreparedSendRecord, Record, Route};
 use crate::turn::{Turn, Unit};
 
 /// The records and operations collected during a prepare.
@@ -89,7 +90,8 @@ impl Transactions {
         if transaction.operations.is_empty() {
             return Ok(Prepared::ReadOnly);
         }
-        write_prepared(&mut router.cx, from, xid, transaction.operations, turn);
+        let name = BranchName::Client(xid);
+        write_prepared(&mut router.cx, from, name, transaction.operations, turn);
         Ok(Prepared::Ready)
     }
 
@@ -112,7 +114,7 @@ fn can_commit(router: &mut Router, transaction: &Transaction, turn: &mut Turn<'_
 pub(super) fn write_prepared(
     cx: &mut Context,
     from: ConnectionId,
-    xid: &Xid,
+    name: BranchName<'_>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) -> PreparedId {
@@ -144,13 +146,7 @@ pub(super) fn write_prepared(
         moved,
     } = preparation;
     unit.extend(unpaged.into_values().map(Record::Message));
-    unit.push(Record::Prepared(PreparedRecord {
-        id,
-        xid: xid.clone(),
-        at: turn.now.wall,
-        heuristic: None,
-        acknowledged,
-    }));
+    unit.push(name.record(id, turn.now.wall, acknowledged));
     let sync = cx.settings.sync_transactional;
     cx.commit(Some(from), &unit, sync, turn);
     cx.state.prepared.add_volatile(id, volatile);

@@ -79,7 +79,11 @@ impl Node {
             _ => unreachable!("{RECOVERING}"),
         }
         self.startup.segments.clone_from(&segments);
-        let state = match self.choose_state(effects) {
+        let is_paired = self.replication.is_some();
+        let state = match self
+            .startup
+            .choose_state(&mut self.checkpoint, is_paired, effects)
+        {
             Ok(state) => state,
             Err(why) => return self.refuse(why, effects),
         };
@@ -161,6 +165,7 @@ impl Node {
                 });
                 self.copy_late_tails(recovered.late, effects);
                 self.storage.record_peer_synced(manifest.peer_synced);
+                self.storage.raise_level(self.checkpoint.level);
                 self.check_files(effects);
             }
             Err(damage) => self.found_damage(&damage, effects),

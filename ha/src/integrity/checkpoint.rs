@@ -4,26 +4,50 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::storage::Manifest;
-use hind_engine::storage::request::Request;
+use hind_engine::storage::request::{Batch, Request};
+use hind_engine::storage::{Level, Manifest};
 use hind_model::time::Instant;
 
+use super::Integrity;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
-use crate::node::Node;
+use crate::node::{Node, Writer};
 
 /// How long the manifest may lag. It bounds the extra syncs, and the records whose damage after a crash looks like an
 /// unfinished write.
 const LAG: Duration = Duration::from_secs(1);
 
 /// The manifest on the disk, and when it is rewritten.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Checkpoint {
     pub written: Manifest,
+    /// The format level that the manifest and `node.state` state.
+    pub level: Level,
     pub due: Option<Instant>,
 }
 
+impl Default for Checkpoint {
+    fn default() -> Self {
+        Self {
+            written: Manifest::default(),
+            level: Level::INITIAL,
+            due: None,
+        }
+    }
+}
+
 impl Node {
+    /// Hands a batch of records to the disk. If they raise the store's format level, the files that state it go first.
+    pub(crate) fn write_batch(&mut self, batch: Batch, effects: &mut Effects) {
+        let level = self.storage.level();
+        if level > self.checkpoint.level {
+            self.checkpoint.level = level;
+            self.write_state(Writer::Level, effects);
+            Integrity::LevelRaised(level).log(effects);
+        }
+        effects.disk.push(Request::Batch(batch));
+    }
+
     /// A batch has been stored. This must precede the releases that it allows.
     pub(crate) fn note_files(&mut self, effects: &mut Effects) {
         let manifest = self.storage.manifest();
@@ -62,7 +86,7 @@ impl Node {
         effects: &mut Effects,
     ) {
         self.checkpoint.written = manifest;
-        let bytes = state.map_or_else(|| manifest.encode(), |state| manifest.encode_with(state));
+        let bytes = manifest.encode_at(self.checkpoint.level, state.map(|it| &it[..]));
         effects.disk.push(Request::WriteManifest(bytes));
     }
 

@@ -91,4 +91,15 @@ pub enum Integrity {
     PeerLostRecords,
     /// The primary at this address has lost its data and serves under a new node id: this broker merges into it.
     PrimaryReplaced(Arc<str>),
+    /// The store rises to this format level, because it gets its first record of that level.
+    LevelRaised(Level),
+    /// The peer cannot read this store's records, so it is not accepted as the replica.
+    PeerTooOld {
+        /// Its address.
+        peer: Arc<str>,
+        /// The highest level that it supports.
+        supported: Level,
+        /// The level of the store.
+        needed: Level,
+    },
 }

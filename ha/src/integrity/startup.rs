@@ -17,10 +17,10 @@ use hind_engine::storage::{
 use hind_model::id::{PageId, QueueId};
 use hind_model::time::Now;
 
-use super::Integrity;
+use super::{Checkpoint, Integrity};
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
-use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, StateError};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, StateError, stated_level};
 use crate::node::{IDENTIFIED, Node};
 use crate::replication::PAIRED;
 
@@ -68,19 +68,21 @@ impl Startup {
             });
         }
     }
-}
 
-impl Node {
     /// Chooses between `node.state` and its copy, and decides whether the manifest describes this journal.
     ///
     /// # Errors
     /// Why the broker does not start.
     pub(crate) fn choose_state(
         &mut self,
+        checkpoint: &mut Checkpoint,
+        is_paired: bool,
         effects: &mut Effects,
     ) -> Result<Option<NodeState>, String> {
-        let file = self.startup.manifest.take().unwrap_or_default();
-        let state = self.startup.state.take().map(|it| NodeState::decode(&it));
+        let file = self.manifest.take().unwrap_or_default();
+        let state = self.state.take();
+        checkpoint.level = stated_level(&file, state.as_deref().unwrap_or_default());
+        let state = state.map(|it| NodeState::decode(&it));
         let manifest = match Manifest::decode(&file) {
             Err(ManifestError::Newer(level)) => {
                 let highest = Level::HIGHEST;
@@ -100,7 +102,7 @@ impl Node {
                 return Err(format!("{error}. {UPGRADE}"));
             }
             (Some(Err(error)), Some(copy)) => restored(&error.to_string(), copy),
-            (Some(Err(error)), None) if self.replication.is_none() => {
+            (Some(Err(error)), None) if !is_paired => {
                 return Err(format!("{error}. {RECOVER}"));
             }
             (Some(Err(error)), None) => {
@@ -117,13 +119,15 @@ impl Node {
             // A broker of the first level has run since, and has not kept the manifest current.
             (Some(Ok(state)), _) => (Some(state), None),
         };
-        if manifest.is_none() && !self.startup.segments.is_empty() {
-            Integrity::ManifestCreated(Level::HIGHEST).log(effects);
+        if manifest.is_none() && !self.segments.is_empty() {
+            Integrity::ManifestCreated(checkpoint.level).log(effects);
         }
-        self.checkpoint.written = manifest.unwrap_or_default();
+        checkpoint.written = manifest.unwrap_or_default();
         Ok(state)
     }
+}
 
+impl Node {
     /// The broker does not start.
     pub(crate) fn refuse(&mut self, why: String, effects: &mut Effects) {
         effects.notices.push(Notice::Damaged(why));

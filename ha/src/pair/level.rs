@@ -4,7 +4,8 @@
 use hind_engine::storage::Level;
 
 use super::order::{Order, View};
-use super::{HaEvent, Pair};
+use super::{HaEvent, Pair, Progress, Role};
+use crate::integrity::Integrity;
 use crate::peer::LinkId;
 
 impl Pair {
@@ -19,6 +20,35 @@ impl Pair {
     /// The level at which the pair was last in sync; this build's until then.
     pub fn level(&self) -> Level {
         self.reported_level
+    }
+
+    /// The level to which the store may rise: that of a replica which is in sync now. An absent peer may return with an
+    /// older program than it left with, so nothing that it has said before counts.
+    pub(crate) fn replica_level(&self) -> Level {
+        match (&self.role, self.partner) {
+            (Role::Active(active) | Role::Frozen { active, .. }, Some(link))
+                if active.progress == Progress::In =>
+            {
+                self.level_of(link)
+            }
+            _ => Level::FIRST,
+        }
+    }
+
+    /// Sets the level that a replica must support.
+    pub(crate) fn know_store_level(&mut self, level: Level) {
+        self.store_level = level;
+    }
+
+    /// Leaves the `Join` of a peer that cannot read this store unanswered. The link stays open: the peer then waits, and
+    /// neither dials again nor gives up any of its files.
+    pub(super) fn refuse_join(&self, link: LinkId, view: &mut View<'_>) {
+        let refusal = Integrity::PeerTooOld {
+            peer: self.paired_hello().address.clone(),
+            supported: self.level_of(link),
+            needed: self.store_level,
+        };
+        view.orders.push(Order::Tell(HaEvent::Integrity(refusal)));
     }
 
     pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level, view: &mut View<'_>) {

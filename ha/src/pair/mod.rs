@@ -132,6 +132,8 @@ pub struct Pair {
     client_topology: ClientTopology,
     /// The level of the pair as the log last stated it.
     reported_level: Level,
+    /// The level of this broker's store.
+    store_level: Level,
     /// This broker offers failover by network check.
     offers_check: bool,
     check: Option<Check>,
@@ -166,6 +168,7 @@ impl Pair {
             strangers_since: None,
             stopping: false,
             reported_level: Level::HIGHEST,
+            store_level: Level::FIRST,
             offers_check: false,
             check: None,
             owes_counted: false,
@@ -402,6 +405,9 @@ impl Pair {
             Message::Recognized => self.on_recognized(link, view),
             // The sender has not introduced itself, or waits for `Recognized`.
             _ if self.partner != Some(link) => {}
+            Message::Join { .. } if self.level_of(link) < self.store_level => {
+                self.refuse_join(link, view)
+            }
             Message::Join { from } => self.on_join(from, view),
             Message::JoinAt { first } => self.on_join_at(first, view),
             Message::CountedIn { epoch } => self.on_counted_in(epoch, view),

@@ -150,6 +150,7 @@ impl Node {
         replication
             .pair
             .know_peer_synced(self.storage.peer_synced());
+        replication.pair.know_store_level(self.storage.level());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,
@@ -164,6 +165,7 @@ impl Node {
             state.epoch >= epoch || state.node_id != node_id,
             "§2: the epoch never falls within one node id"
         );
+        self.storage.allow_level(replication.pair.replica_level());
         self.engine.set_backup_state(replication.pair.backup());
         self.engine.set_epoch(state.epoch);
         if let Some(topology) = replication.pair.topology_update(state) {

@@ -7,7 +7,7 @@
 //! ```
 
 use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Content, Manifest, Position};
+use hind_engine::storage::{Content, Level, Manifest, Position};
 
 use super::PAIRED;
 use crate::activation::stage::Stage;
@@ -163,6 +163,7 @@ impl Node {
             state.broker_id = new_id;
             state.mark = Mark::Out;
             state.history.clear();
+            self.checkpoint.level = Level::INITIAL;
             Manifest::default()
         } else {
             self.storage.manifest_for_cut(tail.after)

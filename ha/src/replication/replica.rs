@@ -274,8 +274,9 @@ impl Node {
         self.restart_unanswered_merge(now, effects);
         self.take_stream(now, effects);
         self.engine.continue_following(self.storage.live());
-        let batch = self.storage.take_batch();
-        effects.disk.extend(batch.map(Request::Batch));
+        if let Some(batch) = self.storage.take_batch() {
+            self.write_batch(batch, effects);
+        }
         self.delete_unneeded_files(effects);
         self.report(effects);
         self.serve_if_arrived(now, effects);

@@ -129,9 +129,9 @@ fn sign(bytes: &mut [u8]) {
 fn a_foreign_file_and_a_newer_format_are_refused_with_their_reason() {
     assert_eq!(NodeState::decode(b"server.lock"), Err(StateError::Foreign));
     let mut newer = full().encode().to_vec();
-    newer[8] = 4;
+    newer[8] = 5;
     sign(&mut newer);
-    assert_eq!(NodeState::decode(&newer), Err(StateError::Newer(4)));
+    assert_eq!(NodeState::decode(&newer), Err(StateError::Newer(5)));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! The settings that management has stored in real brokers.
 
 use bytes::BytesMut;
-use hind_engine::storage::record::{Record, SettingKind};
+use hind_engine::storage::record::{Record, SettingKind, Table};
 use hind_migration::Options;
 use hind_migration::settings::Settings;
 use hind_model::address::settings::{AddressSettingsOverrides, DeletionPolicy};
@@ -17,6 +17,14 @@ impl Imported {
             Record::Setting(it) if it.kind == kind && *it.name == *name => Some(&*it.text),
             _ => None,
         })
+    }
+
+    fn entry(&self, table: Table, key: &str) -> (u64, &str) {
+        let found = self.records.iter().find_map(|it| match it {
+            Record::ClusterEntry(it) if it.table == table && *it.key == *key => Some(it),
+            _ => None,
+        });
+        found.map(|it| (it.time, &*it.value)).expect("an entry")
     }
 
     #[track_caller]
@@ -95,14 +103,12 @@ fn security_settings_diverts_and_users_are_imported() {
 fn a_bridge_is_imported_with_the_connector_that_it_names() {
     for version in &VERSIONS[1..] {
         let imported = Recording::of(version).import();
-        let kind = SettingKind::Security;
-        imported.assert_setting_has(kind, "\0connector\0far", &["tcp://127.0.0.1:"]);
-        let members = [
-            r#"retry-interval\":1234"#,
-            r#"user\":\"bob"#,
-            r#"[\"far\"]"#,
-        ];
-        imported.assert_setting_has(kind, "\0bridge\0span", &members);
+        let (_, url) = imported.entry(Table::Connectors, "far");
+        assert!(url.contains("tcp://127.0.0.1:"), "{url}");
+        let (_, json) = imported.entry(Table::Bridges, "span");
+        for member in [r#"retry-interval":1234"#, r#"user":"bob"#, r#"["far"]"#] {
+            assert!(json.contains(member), "{member} in {json}");
+        }
     }
 }
 
@@ -175,7 +181,6 @@ fn a_grouping_decision_is_imported_and_a_routers_cache_is_named() {
     let result = settings.finish(&Options::default(), &mut 9, &mut imported, &mut summary);
     result.expect("a sink in memory");
     imported.summary = summary;
-    let decision = imported.setting(SettingKind::Security, "\0group\0g.orders");
-    assert_eq!(decision, Some("@0 orders1234"));
+    assert_eq!(imported.entry(Table::Groups, "g.orders"), (0, "orders1234"));
     assert_eq!(imported.warnings("$.BC.router").len(), 1);
 }

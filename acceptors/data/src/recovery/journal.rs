@@ -11,7 +11,7 @@ use hind_disk::lock_file::LockFile;
 use hind_engine::state::State;
 use hind_engine::storage::request::{Completion, Request, Segment};
 use hind_engine::storage::{Content, Level, Manifest, ManifestError, Position, Replay, Storage};
-use hind_ha::identity::{NodeState, StateError};
+use hind_ha::identity::{NodeState, StateError, stated_level};
 use hind_startup::options::{Directories, JournalOptions};
 
 /// The directories of the new journal, inside the old one's: while it is written, and when it is complete.
@@ -143,6 +143,13 @@ impl Journal {
         decode_state(&file, state.as_deref())
     }
 
+    /// The format level that the manifest and `node.state` state.
+    pub fn level(&mut self) -> io::Result<Level> {
+        let file = self.read_file(Request::ReadManifest)?.unwrap_or_default();
+        let state = self.read_file(Request::ReadState)?.unwrap_or_default();
+        Ok(stated_level(&file, &state))
+    }
+
     /// Reads the journal as a start does. Returns the first damage, if there is any.
     pub fn replay(
         &mut self,
@@ -176,7 +183,8 @@ impl Journal {
             let releases = storage.on_stored(position);
             if releases.iter().any(|it| matches!(it, Request::Release(_))) {
                 // A start must not miss a segment that the manifest names.
-                self.ask(Request::WriteManifest(storage.manifest().encode()))?;
+                let manifest = storage.manifest().encode_at(storage.level(), None);
+                self.ask(Request::WriteManifest(manifest))?;
             }
             for release in releases {
                 self.ask(release)?;
@@ -187,8 +195,8 @@ impl Journal {
 
     /// Writes the manifest of `storage`, then `node.state`.
     pub fn write_identity(&mut self, identity: &NodeState, storage: &Storage) -> io::Result<()> {
-        let state = identity.encode();
-        let manifest = storage.manifest().encode_with(&state);
+        let state = identity.encode_at(storage.level());
+        let manifest = storage.manifest().encode_at(storage.level(), Some(&state));
         self.ask(Request::WriteManifest(manifest))?;
         self.ask(Request::WriteState(state)).map(drop)
     }

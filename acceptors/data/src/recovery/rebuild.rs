@@ -77,6 +77,7 @@ impl<'a> Rebuild<'a> {
         if !was_sole {
             self.identity.mark = Mark::Out;
         }
+        self.storage.raise_level(old.level()?);
         self.storage.begin(branch, vec![self.identity.broker_id.0]);
         let mut salvage = Salvage::new(segments, manifest);
         while let Some(segment) = salvage.next_segment() {

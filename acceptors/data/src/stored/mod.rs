@@ -15,7 +15,7 @@ use hind_disk::{foreign, read_ahead, segment_number};
 use hind_engine::state::State;
 use hind_engine::storage::request::Segment;
 use hind_engine::storage::{Manifest, Storage};
-use hind_ha::identity::NodeState;
+use hind_ha::identity::{NodeState, stated_level};
 use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_startup::assembly;
@@ -39,6 +39,8 @@ pub struct StoredData {
     identity: NodeState,
     state: State,
     storage: Storage,
+    /// With the bridges and connectors.
+    security_settings: Vec<SettingRecord>,
     _locks: Vec<File>,
 }
 
@@ -101,6 +103,7 @@ impl StoredData {
         let path = &directories.journal;
         let manifest = read_if_present(&path.join(Manifest::FILE_NAME))?.unwrap_or_default();
         let identity = read_if_present(&path.join(NODE_STATE))?;
+        let level = stated_level(&manifest, identity.as_deref().unwrap_or_default());
         let (identity, manifest, _) = journal::decode_state(&manifest, identity.as_deref())?;
         let identity = identity.ok_or_else(|| damaged("node.state is missing or damaged"))?;
         let node = settings.node();
@@ -114,8 +117,10 @@ impl StoredData {
         if let Some(why) = journal::replay(read, &segments, &manifest, &mut state, &mut storage)? {
             return Err(damaged(&why));
         }
+        storage.raise_level(level);
         state.remove_orphans(storage.live());
         Ok(Self {
+            security_settings: state.listed_security_settings(),
             directories,
             identity,
             state,
@@ -201,12 +206,9 @@ impl StoredData {
 
     /// The settings, diverts, bridges and connectors that were created through management.
     pub fn settings(&self) -> impl Iterator<Item = &SettingRecord> {
-        let kinds = [
-            SettingKind::Address,
-            SettingKind::Security,
-            SettingKind::Divert,
-        ];
-        kinds.into_iter().flat_map(|kind| self.state.made.of(kind))
+        let made = &self.state.made;
+        let settings = made.of(SettingKind::Address).chain(&self.security_settings);
+        settings.chain(made.of(SettingKind::Divert))
     }
 
     /// The remembered duplicate ids, with their addresses.

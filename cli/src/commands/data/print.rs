@@ -144,7 +144,7 @@ impl Listing<'_> {
     fn settings(&mut self) -> io::Result<()> {
         let data = self.data;
         for setting in data.settings() {
-            // FORMAT.md, kind 33: bridges and connectors are security settings with a reserved name.
+            // Bridges and connectors are listed as security settings with a reserved name.
             let reserved = setting.name.strip_prefix('\0');
             let (kind, name) = match (reserved.and_then(|it| it.split_once('\0')), setting.kind) {
                 (Some(named), _) => named,

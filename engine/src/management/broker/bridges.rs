@@ -12,17 +12,12 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::management::runtime_settings::{remove_entry, store_entry};
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
 use crate::settings::bridge_json::{self, References};
-use crate::storage::record::SettingKind;
+use crate::storage::record::Table;
 use crate::turn::Turn;
-
-/// A bridge is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
-pub(crate) const KIND: SettingKind = SettingKind::Security;
-/// What precedes a bridge's name in its record.
-pub(crate) const PREFIX: &str = "\0bridge\0";
 
 /// Management creates no bridge beyond this many connections of Core bridges.
 const BRIDGES_MAX: usize = 1_000;
@@ -61,8 +56,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("destroyBridge", |call, (), with| {
         let name = with.name(0)?;
         call.bridges.undeploy(call.router, &name, call.turn);
-        let stored = format!("{PREFIX}{name}");
-        remove_setting(call.router, call.from, (KIND, &stored), call.turn);
+        let cx = &mut call.router.cx;
+        remove_entry(cx, call.from, (Table::Bridges, &name), call.turn);
         Ok(Json::Null)
     }),
 ];
@@ -71,13 +66,12 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 /// since been removed is logged and left out.
 pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
     let mut all = cx.settings.cluster.bridges.clone();
-    for record in cx.state.made.of(KIND) {
-        let name = record.name.strip_prefix(PREFIX);
-        let Some(name) = name.filter(|name| all.iter().all(|it| *it.name != **name)) else {
+    for entry in cx.state.cluster_entries.of(Table::Bridges).after(0) {
+        let name = &*entry.key;
+        if all.iter().any(|it| *it.name == *name) {
             continue;
-        };
-        let json = Json::parse(&record.text).and_then(|text| Json::parse(&text.to_word()));
-        match json.and_then(|json| parse(cx, &json)) {
+        }
+        match Json::parse(&entry.value).and_then(|json| parse(cx, &json)) {
             Ok(deployment) => all.push(deployment),
             Err(why) => turn
                 .notices
@@ -132,7 +126,7 @@ fn create_from_parameters(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) 
 impl Call<'_, '_> {
     /// Creating an identical bridge again changes nothing.
     fn create_bridge(&mut self, json: &Json) -> Outcome {
-        let text = Json::from(json.to_string()).to_string();
+        let text = json.to_string();
         if text.len() > BYTES_MAX {
             return Err(invalid(format!("it is longer than {BYTES_MAX} bytes")));
         }
@@ -156,8 +150,8 @@ impl Call<'_, '_> {
                 format!("Cannot create the bridge {name}: there are {BRIDGES_MAX} already")
             }
             None => {
-                let stored = format!("{PREFIX}{name}");
-                store_setting(self.router, self.from, (KIND, &stored), text, self.turn)?;
+                let cx = &mut self.router.cx;
+                store_entry(cx, self.from, (Table::Bridges, name), &text, self.turn)?;
                 self.bridges.deploy(self.router, new, self.turn);
                 return Ok(Json::Null);
             }

@@ -7,13 +7,8 @@ use hind_model::json::Json;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation};
-use crate::management::runtime_settings::{remove_setting, store_setting};
-use crate::storage::record::SettingKind;
-
-/// A connector is stored as an unreadable security setting, which format level 1 ignores; it would refuse a new kind.
-pub(crate) const KIND: SettingKind = SettingKind::Security;
-/// What precedes a connector's name in its record.
-pub(crate) const PREFIX: &str = "\0connector\0";
+use crate::management::runtime_settings::{remove_entry, store_entry};
+use crate::storage::record::Table;
 
 const DEFAULT_PORT: u16 = 61616;
 /// The maximum length of a name and of a URL.
@@ -27,15 +22,15 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
                 "Cannot add the connector: expected tcp://HOST:PORT?NAME=VALUE;…, and at most {BYTES_MAX} bytes in name and URL"
             )));
         }
-        let (name, text) = (format!("{PREFIX}{name}"), Json::from(&url).to_string());
-        store_setting(call.router, call.from, (KIND, &name), text, call.turn)?;
+        let cx = &mut call.router.cx;
+        store_entry(cx, call.from, (Table::Connectors, &name), &url, call.turn)?;
         Ok(Json::Null)
     }),
     operation("removeConnector", |call, (), with| {
         let name = with.name(0)?;
-        let stored = format!("{PREFIX}{name}");
-        let was_added = remove_setting(call.router, call.from, (KIND, &stored), call.turn);
-        if !was_added && configured(&call.router.cx).any(|it| name_of(it) == &*name) {
+        let cx = &mut call.router.cx;
+        let was_added = remove_entry(cx, call.from, (Table::Connectors, &name), call.turn);
+        if !was_added && configured(cx).any(|it| name_of(it) == &*name) {
             return Err(Failure::new(format!(
                 "Cannot remove the connector {name}: it is defined in broker.xml; remove it there"
             )));
@@ -60,11 +55,8 @@ pub(super) fn named(cx: &Context, name: &str) -> Option<Connector> {
 }
 
 fn added(cx: &Context) -> impl Iterator<Item = Connector> {
-    cx.state.made.of(KIND).filter_map(|record| {
-        let name = record.name.strip_prefix(PREFIX)?;
-        let url = Json::parse(&record.text).ok()?;
-        parse(name, url.as_text()?)
-    })
+    let entries = cx.state.cluster_entries.of(Table::Connectors).after(0);
+    entries.filter_map(|entry| parse(&entry.key, &entry.value))
 }
 
 /// [`all`] as the text of an array of objects.

@@ -17,8 +17,7 @@ use crate::cluster::member::{Member, MemberId};
 use crate::cluster::notification::{ADDRESS, DISTANCE};
 use crate::queue::Queue;
 use crate::routing::Router;
-use crate::state::cluster_entries::{Entry, Table};
-use crate::storage::record::Record;
+use crate::storage::record::{ClusterEntry, Record, Table};
 use crate::turn::Turn;
 
 pub(super) const PROPOSAL: &str = "PROPOSAL";
@@ -94,7 +93,7 @@ pub(super) fn is_decider(router: &Router) -> bool {
 
 /// After recovery: restores the decisions of a `LOCAL` handler, and starts its reaper.
 pub(crate) fn start_grouping(router: &mut Router, turn: &mut Turn<'_>) {
-    let stored = router.cx.state.cluster_entries.groups.after(0);
+    let stored = router.cx.state.cluster_entries.of(Table::Groups).after(0);
     let handler = router.cx.settings.cluster.grouping.as_ref();
     let Some(handler) = handler.filter(|it| it.is_local) else {
         // Another node may decide otherwise from now on.
@@ -283,14 +282,16 @@ pub(super) fn propose(router: &mut Router, key: &Arc<str>, queue: Arc<str>, turn
     let mut decided_in = None;
     if is_decider(router) {
         decided_in = Some(router.cluster.grouping.epoch);
-        let entry = Entry {
+        let entry = ClusterEntry {
             id: SettingId(router.cx.new_id(turn)),
             table: Table::Groups,
             key: key.clone(),
             time: turn.now.wall,
             value: queue.clone(),
         };
-        router.cx.commit(None, &[entry.record()], true, turn);
+        router
+            .cx
+            .commit(None, &[Record::ClusterEntry(entry)], true, turn);
     } else {
         Proposal::new(key, &queue).send(router, PROPOSAL, turn);
     }
@@ -354,7 +355,7 @@ fn expire(router: &mut Router, key: &str, turn: &mut Turn<'_>) {
 fn forget(router: &mut Router, key: &str, turn: &mut Turn<'_>) -> Option<Arc<str>> {
     router.cx.spend(ASSIGNMENT);
     let cx = &mut router.cx;
-    let stored = cx.state.cluster_entries.groups.get(key);
+    let stored = cx.state.cluster_entries.of(Table::Groups).get(key);
     let removal = stored.map(|it| Record::SettingRemoved(it.id));
     cx.commit(None, removal.as_slice(), true, turn);
     let name = router.cluster.grouping.assignments.remove(key)?.queue;

@@ -19,8 +19,8 @@ use crate::cluster::mqtt::{ADDRESS, Peer};
 use crate::context::Context;
 use crate::routing::{Routed, Router};
 use crate::state::State;
-use crate::state::cluster_entries::{Entry, Table, weight};
-use crate::storage::record::{MessageRecord, Record};
+use crate::state::cluster_entries::weight;
+use crate::storage::record::{ClusterEntry, MessageRecord, Record, Table};
 use crate::turn::{Turn, Unit};
 
 /// Marks a retained message for a member, and holds its address. An empty body is a deletion.
@@ -57,11 +57,15 @@ impl<'a> Version<'a> {
 
     /// That of the retained message of an address, or of its deletion.
     fn current(state: &'a State, address: &str) -> Option<Self> {
-        let deletion = state.cluster_entries.deletions.get(address).map(|it| Self {
-            time: it.time,
-            is_deletion: true,
-            content: None,
-        });
+        let deletion = state
+            .cluster_entries
+            .of(Table::Deletions)
+            .get(address)
+            .map(|it| Self {
+                time: it.time,
+                is_deletion: true,
+                content: None,
+            });
         deletion.max(state.retained.of(address).map(|it| Self::of(it)))
     }
 }
@@ -109,14 +113,14 @@ pub(in crate::routing) fn remember_expiry(
 
 /// Adds the deletion of the retained message at the address of `message` to `unit`, with that message's id and timestamp.
 fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut Unit) {
-    let entry = Entry {
+    let entry = ClusterEntry {
         id: SettingId(message.id.0),
         table: Table::Deletions,
         key: split_fqqn(&message.address).0.into(),
         time: message.timestamp,
         value: origin.into(),
     };
-    let deletions = &state.cluster_entries.deletions;
+    let deletions = state.cluster_entries.of(Table::Deletions);
     let mut bytes = deletions.bytes() + weight(&entry.key, origin);
     for oldest in deletions.after(0) {
         if bytes <= DELETION_BYTES_MAX {
@@ -125,13 +129,13 @@ fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut 
         bytes -= weight(&oldest.key, &oldest.value);
         unit.push(Record::SettingRemoved(oldest.id));
     }
-    unit.push(entry.record());
+    unit.push(Record::ClusterEntry(entry));
 }
 
 fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
     let deletion = state
         .cluster_entries
-        .deletions
+        .of(Table::Deletions)
         .get(split_fqqn(&message.address).0);
     unit.extend(deletion.map(|it| Record::SettingRemoved(it.id)));
 }
@@ -211,7 +215,7 @@ fn has_capacity(state: &State, member: &Member, peer: &Peer) -> bool {
 /// A retained message or a deletion.
 enum Change<'a> {
     Retained(&'a Message),
-    Deleted(&'a Entry),
+    Deleted(&'a ClusterEntry),
 }
 
 impl Change<'_> {
@@ -265,7 +269,7 @@ fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
     let retained = state.retained.next_after(MessageId(peer.retained_after));
     let deleted = state
         .cluster_entries
-        .deletions
+        .of(Table::Deletions)
         .after(peer.retained_after)
         .next();
     let changes = retained.map(|it| Change::Retained(it)).into_iter();

@@ -4,17 +4,14 @@
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::QueueId;
-use hind_model::message::{Properties, Value};
 use hind_model::selector::Selector;
 
 use crate::cluster::binding::{RemoteBinding, RemoteConsumers};
 use crate::cluster::notification::{Announcement, Lifetime};
 use crate::routing::Router;
-use crate::state::remote_bindings::StoredBindings;
+use crate::storage::record::{Record, RemoteBindingRecord};
 use crate::turn::Turn;
 
-/// The property with the name of the member's store-and-forward queue.
-const MEMBER: &str = "member";
 /// The [work](crate::work) of building and encoding a binding's record.
 const RECORD: u64 = 12;
 
@@ -35,34 +32,54 @@ pub(super) fn store_binding(router: &mut Router, id: QueueId, again: bool, turn:
     let binding = router.cluster.bindings.get(id);
     let binding = binding.filter(|it| must_be_stored(router, &it.announced));
     let wanted = binding.and_then(|binding| {
-        let mut properties = binding.announced.binding_properties();
-        let member = router.cluster.member_of(binding)?;
-        properties.push(MEMBER, Value::Text(&member.queue_name));
-        Some(properties.finish())
+        let (member, announced) = (
+            router.cluster.member_of(binding)?,
+            binding.announced.clone(),
+        );
+        Some(RemoteBindingRecord {
+            id,
+            remote_id: announced.id,
+            distance: announced.distance,
+            routing: announced.routing,
+            is_durable: announced.lifetime == Some(Lifetime::Durable),
+            member: member.queue_name.clone(),
+            address: announced.address,
+            cluster_name: announced.cluster_name,
+            routing_name: announced.routing_name,
+            filter: announced.filter,
+        })
     });
-    let stored = router.cx.state.remote_bindings.get(id.0);
+    let stored = router.cx.state.remote_bindings.get(id);
     if wanted.as_ref() != stored || again && stored.is_some() {
         router.cx.spend(RECORD);
-        let record = StoredBindings::record_of(id.0, wanted.unwrap_or_default());
+        let record = wanted.map_or(Record::RemoteBindingRemoved(id), Record::RemoteBinding);
         router.cx.commit(None, &[record], true, turn);
     }
 }
 
 /// After recovery: restores the stored bindings of the members, and removes the others from the journal.
 pub(super) fn restore_bindings(router: &mut Router, turn: &mut Turn<'_>) {
-    let stored = router.cx.state.remote_bindings.iter();
-    let stored = stored.map(|(id, properties)| (QueueId(id), properties.clone()));
-    for (id, properties) in Vec::from_iter(stored) {
-        if restore_binding(router, id, &properties).is_none() {
+    for record in Vec::from_iter(router.cx.state.remote_bindings.iter().cloned()) {
+        let id = record.id;
+        if restore_binding(router, record).is_none() {
             store_binding(router, id, false, turn);
         }
     }
 }
 
-fn restore_binding(router: &mut Router, id: QueueId, properties: &Properties) -> Option<()> {
-    let (announced, queue_name) = (Announcement::read(properties)?, properties.text(MEMBER)?);
+fn restore_binding(router: &mut Router, record: RemoteBindingRecord) -> Option<()> {
+    let announced = Announcement {
+        address: record.address,
+        cluster_name: record.cluster_name,
+        routing_name: record.routing_name,
+        filter: record.filter,
+        id: record.remote_id,
+        distance: record.distance,
+        routing: record.routing,
+        lifetime: record.is_durable.then_some(Lifetime::Durable),
+    };
     let mut members = router.cluster.members.iter_mut();
-    let (member_id, member) = members.find(|(_, it)| *it.queue_name == *queue_name)?;
+    let (member_id, member) = members.find(|(_, it)| it.queue_name == record.member)?;
     let connections = &router.cx.settings.cluster.connections;
     let bindings = &mut router.cluster.bindings;
     if announced.distance >= connections.get(member.connection)?.max_hops
@@ -71,7 +88,7 @@ fn restore_binding(router: &mut Router, id: QueueId, properties: &Properties) ->
         return None;
     }
     bindings.insert(Box::new(RemoteBinding {
-        id,
+        id: record.id,
         member: *member_id,
         filter: Selector::parse(&announced.filter).ok()?,
         announced,

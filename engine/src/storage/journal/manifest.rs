@@ -55,24 +55,31 @@ impl Manifest {
     /// The name of the file in the journal directory.
     pub const FILE_NAME: &str = "journal.manifest";
 
-    /// The start of the file.
+    /// The start of the file, for a store that has not risen above level 2.
     pub fn encode(&self) -> Bytes {
-        self.fixed_part().freeze()
+        self.encode_at(Level::INITIAL, None)
     }
 
-    /// The whole file, with a copy of `node.state`.
+    /// The whole file of such a store, with a copy of `node.state`.
     pub fn encode_with(&self, state: &[u8]) -> Bytes {
-        let mut out = self.fixed_part();
-        out.resize(STATE_AT, 0);
-        out.count(state.len());
-        out.put(state);
+        self.encode_at(Level::INITIAL, Some(state))
+    }
+
+    /// The start of the file for a store of this level, or the whole file if there is a copy of `node.state`.
+    #[doc(hidden)]
+    pub fn encode_at(&self, level: Level, state: Option<&[u8]>) -> Bytes {
+        let mut out = self.fixed_part(level);
+        if let Some(state) = state {
+            out.resize(STATE_AT, 0);
+            out.block(state);
+        }
         out.freeze()
     }
 
-    fn fixed_part(&self) -> BytesMut {
+    fn fixed_part(&self, level: Level) -> BytesMut {
         let mut out = BytesMut::with_capacity(SIZE);
         out.put(&MAGIC);
-        out.u32(Level::HIGHEST.0);
+        out.u32(level.0);
         out.u32(0);
         out.u64(self.oldest.0);
         out.u64(self.newest.0);
@@ -90,13 +97,24 @@ impl Manifest {
     /// # Errors
     /// See [`ManifestError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, ManifestError> {
-        let fixed = bytes.get(..SIZE).ok_or(ManifestError::Damaged)?;
-        let mut from = Reader(fixed.strip_prefix(&MAGIC).ok_or(ManifestError::Damaged)?);
-        match (from.u32().map(Level), from.u32()) {
-            (_, stated) if stated != Some(checksum(fixed)) => Err(ManifestError::Damaged),
-            (Some(level), _) if level > Level::HIGHEST => Err(ManifestError::Newer(level)),
-            _ => Self::decode_fields(from).ok_or(ManifestError::Damaged),
+        match Self::verify(bytes).ok_or(ManifestError::Damaged)? {
+            (level, _) if level > Level::HIGHEST => Err(ManifestError::Newer(level)),
+            (_, fields) => Self::decode_fields(fields).ok_or(ManifestError::Damaged),
         }
+    }
+
+    /// The level that the file states; `None` if it is damaged.
+    #[doc(hidden)]
+    pub fn level(bytes: &[u8]) -> Option<Level> {
+        Self::verify(bytes).map(|(level, _)| level)
+    }
+
+    /// The level and the fields of an intact file.
+    fn verify(bytes: &[u8]) -> Option<(Level, Reader<'_>)> {
+        let fixed = bytes.get(..SIZE)?;
+        let mut from = Reader(fixed.strip_prefix(&MAGIC)?);
+        let level = Level(from.u32()?);
+        (from.u32()? == checksum(fixed)).then_some((level, from))
     }
 
     fn decode_fields(mut from: Reader<'_>) -> Option<Self> {

@@ -12,7 +12,7 @@ use super::held::{Held, HeldUnits, LateTail};
 use super::liveness::Liveness;
 use crate::storage::record::{Record, kind};
 use crate::storage::request::Segment;
-use crate::storage::{Branch, Position};
+use crate::storage::{Branch, Level, Position};
 
 /// Where recovered records go, in log order and by whole units.
 pub type Visitor<'a> = dyn FnMut(&mut Liveness, Position, Record) + 'a;
@@ -42,6 +42,8 @@ pub struct Replay {
     records: u64,
     torn_bytes: u64,
     highest_epoch: u64,
+    /// The highest level of a record, in case the files that state the level are lost.
+    level: Level,
 }
 
 /// Where reading stopped.
@@ -82,6 +84,7 @@ pub(super) struct Tail {
     pub live: Liveness,
     pub whole_from: Position,
     pub stale: Vec<(Segment, u64)>,
+    pub level: Level,
 }
 
 impl Replay {
@@ -105,6 +108,7 @@ impl Replay {
             records: 0,
             torn_bytes: 0,
             highest_epoch: 0,
+            level: Level::FIRST,
         }
     }
 
@@ -358,6 +362,7 @@ impl Replay {
     fn accept(&mut self, head: &Head, held: Held, out: &mut Visitor<'_>) {
         self.branch = Some(head.branch);
         self.highest_epoch = self.highest_epoch.max(head.branch.epoch);
+        self.level = self.level.max(kind::level(head.kind));
         self.next = self.next.next();
         if head.more {
             self.unit.push(held);
@@ -484,6 +489,7 @@ impl Replay {
             live: self.live,
             whole_from: self.whole_from,
             stale: self.stale,
+            level: self.level,
         });
         Ok(recovered)
     }

@@ -4,6 +4,7 @@
 mod catch_up;
 mod follow;
 mod integrity;
+mod level;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -16,9 +17,9 @@ use super::liveness::{Footprint, Liveness};
 use super::manifest::PeerSynced;
 use super::replay;
 use crate::storage::JournalSettings;
-use crate::storage::record::{BranchStart, Key, Note, Record};
+use crate::storage::record::{BranchStart, Key, Note, Record, kind};
 use crate::storage::request::{Batch, LargeRequest, PageRequest, Request, Segment};
-use crate::storage::{Branch, Position};
+use crate::storage::{Branch, Level, Position};
 use follow::Follower;
 pub use follow::{ReceivedUnits, StreamError};
 
@@ -71,6 +72,10 @@ pub struct Storage {
     /// Bytes of all batches, pages and large bodies handed out.
     issued: u64,
     compaction: Compaction,
+    /// At least the level of every record in the log.
+    level: Level,
+    /// See [`allow_level`](Self::allow_level).
+    allowed_level: Level,
 }
 
 /// The segment that is written to.
@@ -123,6 +128,8 @@ impl Storage {
             asked_when_synced: VecDeque::new(),
             issued: 0,
             compaction: Compaction::default(),
+            level: Level::INITIAL,
+            allowed_level: Level::INITIAL,
         }
     }
 
@@ -206,10 +213,18 @@ impl Storage {
             self.follower.is_none(),
             "a replica writes what the active broker has written"
         );
+        if kind::level(record.kind()) > self.level {
+            return self.log_above_level(record, more, sync);
+        }
         self.log(record, more, sync)
     }
 
     fn log(&mut self, record: &Record, more: bool, sync: bool) -> Position {
+        self.log_under(record.key(), record, more, sync)
+    }
+
+    /// Appends a record that stays live under `key`.
+    fn log_under(&mut self, key: Option<Key>, record: &Record, more: bool, sync: bool) -> Position {
         let position = self.appended.next();
         self.unit_open = more;
         if !self.settings.persistence {
@@ -223,7 +238,7 @@ impl Storage {
         self.sync |= sync;
         let (segment, size) = self.put(record, position, more);
         self.appended = position;
-        if let Some(key) = record.key() {
+        if let Some(key) = key {
             self.live.set_location(key, segment, size);
         }
         position
@@ -462,6 +477,7 @@ impl Storage {
         self.whole_from = tail.whole_from;
         self.last_segment = tail.last_segment;
         self.live = tail.live;
+        self.raise_level(tail.level);
         self.stale.segments = tail.stale;
     }
 }

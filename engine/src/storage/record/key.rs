@@ -32,14 +32,16 @@ pub enum Key {
     ClientSession(ClientSessionId),
     /// A subscription of a client session.
     Subscription(SubscriptionId),
-    /// An XA branch that is prepared or was ended heuristically.
+    /// An XA branch that is prepared or was ended heuristically, or a part of a large commit.
     Prepared(PreparedId),
     /// A message of a prepared branch.
     PreparedSend(MessageId),
-    /// A setting that an operator has created.
+    /// A setting that an operator has created, or a cluster entry.
     Setting(SettingId),
     /// The progress of the last merge.
     Merged,
+    /// The binding of another node's queue.
+    RemoteBinding(QueueId),
 }
 
 impl Record {
@@ -61,6 +63,9 @@ impl Record {
             Self::PreparedSend(record) => Some(Key::PreparedSend(record.message.message.id)),
             Self::Setting(record) => Some(Key::Setting(record.id)),
             Self::Merged(_) => Some(Key::Merged),
+            Self::ClusterEntry(entry) => Some(Key::Setting(entry.id)),
+            Self::RemoteBinding(record) => Some(Key::RemoteBinding(record.id)),
+            Self::CommitPart(record) => Some(Key::Prepared(record.id)),
             Self::Acknowledge { .. }
             | Self::DeliveryCount { .. }
             | Self::Scheduled { .. }
@@ -81,6 +86,7 @@ impl Record {
             | Self::PreparedEnded(_)
             | Self::SettingRemoved(_)
             | Self::DuplicateIdsCleared(_)
+            | Self::RemoteBindingRemoved(_)
             | Self::Synced(_) => None,
         }
     }

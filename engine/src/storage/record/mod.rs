@@ -15,14 +15,19 @@ use super::layout::{Reader, Sink};
 mod binding;
 mod branch;
 mod client_session;
+mod cluster_entry;
+mod commit_part;
 mod duplicate_id;
 mod key;
+pub(crate) mod kind;
+pub(crate) mod level_2;
 pub(crate) mod merged;
 mod message;
 mod note;
 mod packet;
 mod page;
 mod prepared;
+mod remote_binding;
 mod setting;
 #[cfg(test)]
 mod tests;
@@ -30,6 +35,9 @@ mod tests;
 pub use binding::{AddressRecord, QueueRecord};
 pub use branch::BranchStart;
 pub use client_session::{ClientSessionRecord, Flight, SignedWill, SubscriptionRecord};
+pub use cluster_entry::{ClusterEntry, Table};
+pub use commit_part::CommitPartRecord;
+pub(crate) use commit_part::{CommitPart, PartKind};
 pub use duplicate_id::DuplicateIdRecord;
 pub use key::Key;
 pub use merged::MergedRecord;
@@ -38,6 +46,7 @@ pub use message::{LastAddress, MessageRecord, Route};
 pub use note::Note;
 pub use page::{Mark, PagePlace, PageRecord, PagedRecord, Share};
 pub use prepared::{Heuristic, PreparedRecord, PreparedSendRecord};
+pub use remote_binding::RemoteBindingRecord;
 pub use setting::{SettingKind, SettingRecord};
 
 /// A journal record. The durable state is the result of applying all records in order; applying one twice changes nothing.
@@ -182,13 +191,13 @@ pub enum Record {
     },
     /// Creates or replaces an XA branch that is prepared or was ended heuristically. Its messages have records of their own.
     Prepared(PreparedRecord),
-    /// A message that a prepared branch sends when it commits.
+    /// A message that a prepared branch or a part of a large commit sends when it commits.
     PreparedSend(PreparedSendRecord),
-    /// Removes an XA branch.
+    /// Removes an XA branch or a part of a large commit.
     PreparedEnded(PreparedId),
     /// Creates or replaces a run-time setting.
     Setting(SettingRecord),
-    /// Removes a run-time setting, so that the configured one applies again.
+    /// Removes a cluster entry, or a run-time setting so that the configured one applies again.
     SettingRemoved(SettingId),
     /// Clears the duplicate ids of the address that has this name now.
     DuplicateIdsCleared(Arc<str>),
@@ -196,46 +205,14 @@ pub enum Record {
     Merged(MergedRecord),
     /// A note of the storage layer, which alone appends and reads it. It takes no position and is not replicated.
     Synced(Note),
-}
-
-/// The number of a record's kind in its head.
-pub(crate) mod kind {
-    pub const BRANCH: u8 = 1;
-    pub const MESSAGE: u8 = 2;
-    pub const ACKNOWLEDGE: u8 = 3;
-    pub const DELIVERY_COUNT: u8 = 4;
-    pub const SCHEDULED: u8 = 5;
-    pub const DUPLICATE_ID: u8 = 6;
-    pub const ADDRESS: u8 = 7;
-    pub const ADDRESS_REMOVED: u8 = 8;
-    pub const QUEUE: u8 = 9;
-    pub const QUEUE_REMOVED: u8 = 10;
-    pub const ID_COUNTER: u8 = 11;
-    pub const SYNCED: u8 = 12;
-    pub const PAGED: u8 = 13;
-    pub const PAGE: u8 = 14;
-    pub const PAGE_ACKNOWLEDGE: u8 = 15;
-    pub const PAGE_MARK: u8 = 16;
-    pub const PAGE_PURGED: u8 = 17;
-    pub const RETAINED: u8 = 18;
-    pub const RETAINED_REMOVED: u8 = 19;
-    pub const CLIENT_SESSION: u8 = 20;
-    pub const CLIENT_SESSION_REMOVED: u8 = 21;
-    pub const CLIENT_SESSION_LEFT: u8 = 22;
-    pub const SUBSCRIPTION: u8 = 23;
-    pub const SUBSCRIPTION_REMOVED: u8 = 24;
-    pub const PACKET_SENT: u8 = 25;
-    pub const PACKET_ACKNOWLEDGED: u8 = 26;
-    pub const PACKET_COMPLETED: u8 = 27;
-    pub const PACKET_TAKEN: u8 = 28;
-    pub const PACKET_RELEASED: u8 = 29;
-    pub const PREPARED: u8 = 30;
-    pub const PREPARED_SEND: u8 = 31;
-    pub const PREPARED_ENDED: u8 = 32;
-    pub const SETTING: u8 = 33;
-    pub const SETTING_REMOVED: u8 = 34;
-    pub const DUPLICATE_IDS_CLEARED: u8 = 35;
-    pub const MERGED: u8 = 36;
+    /// Creates or replaces a cluster entry.
+    ClusterEntry(ClusterEntry),
+    /// Creates or replaces the binding of another node's queue.
+    RemoteBinding(RemoteBindingRecord),
+    /// Removes such a binding.
+    RemoteBindingRemoved(QueueId),
+    /// A part of a large commit or XA branch. It is boxed because of its alignment, which would enlarge every record.
+    CommitPart(Box<CommitPartRecord>),
 }
 
 impl Record {
@@ -278,6 +255,10 @@ impl Record {
             Self::SettingRemoved(_) => kind::SETTING_REMOVED,
             Self::DuplicateIdsCleared(_) => kind::DUPLICATE_IDS_CLEARED,
             Self::Merged(_) => kind::MERGED,
+            Self::ClusterEntry(_) => kind::CLUSTER_ENTRY,
+            Self::RemoteBinding(_) => kind::REMOTE_BINDING,
+            Self::RemoteBindingRemoved(_) => kind::REMOTE_BINDING_REMOVED,
+            Self::CommitPart(_) => kind::COMMIT_PART,
         }
     }
 
@@ -357,6 +338,10 @@ impl Record {
             Self::SettingRemoved(id) => out.u64(id.0),
             Self::DuplicateIdsCleared(address) => out.text(address),
             Self::Merged(record) => record.encode(out),
+            Self::ClusterEntry(entry) => entry.encode(out),
+            Self::RemoteBinding(record) => record.encode(out),
+            Self::RemoteBindingRemoved(id) => out.u64(id.0),
+            Self::CommitPart(record) => record.encode(out),
             Self::ClientSessionLeft {
                 session,
                 at,
@@ -376,8 +361,13 @@ impl Record {
         }
     }
 
-    /// Reads a payload back; `None` if it is malformed or of no known kind. Never keeps a slice of `payload`.
+    /// Reads a payload of any level as a record of the highest; `None` if it is malformed or of no known kind. Never keeps a
+    /// slice of `payload`.
     pub(crate) fn decode(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {
+        Self::decode_as_written(kind, payload, near).map(level_2::read)
+    }
+
+    fn decode_as_written(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {
         let mut from = Reader(payload);
         Some(match kind {
             kind::BRANCH => Self::Branch(BranchStart::decode(from)?),
@@ -397,6 +387,9 @@ impl Record {
             kind::PREPARED_SEND => Self::PreparedSend(PreparedSendRecord::decode(from, near)?),
             kind::SETTING => Self::Setting(SettingRecord::decode(from)?),
             kind::MERGED => Self::Merged(MergedRecord::decode(from)?),
+            kind::CLUSTER_ENTRY => Self::ClusterEntry(ClusterEntry::decode(from)?),
+            kind::REMOTE_BINDING => Self::RemoteBinding(RemoteBindingRecord::decode(from)?),
+            kind::COMMIT_PART => Self::CommitPart(Box::new(CommitPartRecord::decode(from)?)),
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;
@@ -456,6 +449,7 @@ impl Record {
             kind::SUBSCRIPTION_REMOVED => Self::SubscriptionRemoved(SubscriptionId(first)),
             kind::PREPARED_ENDED => Self::PreparedEnded(PreparedId(first)),
             kind::SETTING_REMOVED => Self::SettingRemoved(SettingId(first)),
+            kind::REMOTE_BINDING_REMOVED => Self::RemoteBindingRemoved(QueueId(first)),
             _ => return None,
         };
         from.end()?;

@@ -32,7 +32,19 @@ pub struct PreparedRecord {
     pub acknowledged: Vec<(QueueId, MessageId)>,
 }
 
-const ACKNOWLEDGED_BYTES: usize = 16;
+pub(super) fn encode_acknowledged(acknowledged: &[(QueueId, MessageId)], out: &mut impl Sink) {
+    out.count(acknowledged.len());
+    for (queue, message) in acknowledged {
+        out.u64s([queue.0, message.0]);
+    }
+}
+
+pub(super) fn decode_acknowledged(from: &mut Reader<'_>) -> Option<Vec<(QueueId, MessageId)>> {
+    const BYTES_EACH: usize = 16;
+    let n = from.count(BYTES_EACH)?;
+    let acknowledged = (0..n).map(|_| Some((QueueId(from.u64()?), MessageId(from.u64()?))));
+    acknowledged.collect()
+}
 
 impl PreparedRecord {
     pub(super) fn encode(&self, out: &mut impl Sink) {
@@ -46,11 +58,7 @@ impl PreparedRecord {
             Some(Heuristic::Committed) => 1,
             Some(Heuristic::RolledBack) => 2,
         });
-        out.count(self.acknowledged.len());
-        for (queue, message) in &self.acknowledged {
-            out.u64(queue.0);
-            out.u64(message.0);
-        }
+        encode_acknowledged(&self.acknowledged, out);
     }
 
     pub(super) fn decode(mut from: Reader<'_>) -> Option<Self> {
@@ -67,9 +75,7 @@ impl PreparedRecord {
             2 => Some(Heuristic::RolledBack),
             _ => return None,
         };
-        let n = from.count(ACKNOWLEDGED_BYTES)?;
-        let acknowledged = (0..n).map(|_| Some((QueueId(from.u64()?), MessageId(from.u64()?))));
-        let acknowledged = acknowledged.collect::<Option<_>>()?;
+        let acknowledged = decode_acknowledged(&mut from)?;
         from.end()?;
         Some(Self {
             id,

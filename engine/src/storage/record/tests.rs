@@ -316,6 +316,55 @@ fn all() -> Vec<Record> {
     records.extend(client_sessions());
     records.extend(prepared());
     records.extend(bindings());
+    records.extend(of_level_3());
+    records
+}
+
+/// The records that have another form at level 2.
+pub(super) fn of_level_3() -> Vec<Record> {
+    let entry = |table| ClusterEntry {
+        id: SettingId(22),
+        table,
+        key: "g 1.q".into(),
+        time: if table as u8 <= Table::ScaleDowns as u8 {
+            23
+        } else {
+            0
+        },
+        value: r#"a "b" c"#.into(),
+    };
+    let binding = |(routing, is_durable, filter): (_, _, &str)| RemoteBindingRecord {
+        id: QueueId(24),
+        remote_id: u64::MAX - 25,
+        distance: 2,
+        routing,
+        is_durable,
+        member: "$.artemis.internal.sf.c.n".into(),
+        address: "news".into(),
+        cluster_name: "reader-n".into(),
+        routing_name: "reader".into(),
+        filter: filter.into(),
+    };
+    let part = |kind| CommitPartRecord {
+        id: PreparedId(26),
+        part: CommitPart {
+            commit: u128::MAX - 27,
+            index: 28,
+            kind,
+        },
+        at: 29,
+        acknowledged: vec![(QueueId(30), MessageId(31)), (QueueId(30), MessageId(32))],
+    };
+    let bindings = [
+        (None, false, ""),
+        (Some(RoutingType::Anycast), true, ""),
+        (Some(RoutingType::Multicast), true, "a = 1"),
+    ];
+    let parts = [PartKind::Inner, PartKind::Last, PartKind::Link].map(part);
+    let mut records = vec![Record::RemoteBindingRemoved(QueueId(24))];
+    records.extend(Table::ALL.map(entry).map(Record::ClusterEntry));
+    records.extend(bindings.map(binding).map(Record::RemoteBinding));
+    records.extend(parts.map(Box::new).map(Record::CommitPart));
     records
 }
 
@@ -327,7 +376,7 @@ fn encode(record: &Record) -> BytesMut {
 }
 
 fn decode(kind: u8, payload: &[u8]) -> Option<Record> {
-    Record::decode(kind, payload, &mut Neighbours::default())
+    Record::decode_as_written(kind, payload, &mut Neighbours::default())
 }
 
 #[test]
@@ -340,7 +389,7 @@ fn every_kind_comes_back_as_it_was_written() {
         );
     }
     let paged = kind::PAGED..=kind::PAGE_PURGED;
-    for number in kind::BRANCH..=kind::DUPLICATE_IDS_CLEARED {
+    for number in kind::BRANCH..=kind::COMMIT_PART {
         assert!(paged.contains(&number) || records.iter().any(|record| record.kind() == number));
     }
 }
@@ -368,7 +417,7 @@ fn a_payload_cut_anywhere_or_lengthened_is_refused() {
 #[test]
 fn an_unknown_record_kind_is_refused() {
     assert_eq!(decode(0, &[0; 8]), None);
-    assert_eq!(decode(kind::DUPLICATE_IDS_CLEARED + 1, &[0; 18]), None);
+    assert_eq!(decode(kind::COMMIT_PART + 1, &[0; 8]), None);
 }
 
 /// Whatever is read is what would be written: there is one payload per record.

@@ -73,11 +73,6 @@ impl Model {
             }
             Record::QueueRemoved(id) => self.remove_queue(live, *id),
             Record::IdCounter(next) => self.id_counter = *next,
-            Record::Paged(_)
-            | Record::Page(_)
-            | Record::PageAcknowledge { .. }
-            | Record::PageMark { .. }
-            | Record::PagePurged { .. } => panic!("this model has no pages"),
             Record::Synced(_) => panic!("a mark is nobody's record"),
             Record::Retained(record) => self.retain(live, record),
             Record::RetainedRemoved(id) => {
@@ -139,6 +134,7 @@ impl Model {
             | Record::PacketCompleted { .. }
             | Record::PacketTaken { .. }
             | Record::PacketReleased { .. } => self.apply_packet(live, record),
+            other => panic!("this model has no pages and no kinds of level 3: {other:?}"),
         }
     }
 
@@ -278,6 +274,7 @@ impl Model {
             Key::Prepared(id) => Record::Prepared(self.prepared[&id].clone()),
             Key::PreparedSend(id) => Record::PreparedSend(self.prepared_sends[&id].clone()),
             Key::Setting(id) => Record::Setting(self.settings[&id].clone()),
+            Key::RemoteBinding(_) => panic!("this model has no remote bindings"),
             Key::Merged => Record::Merged(self.merged.expect("live")),
         }
     }

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use hind_engine::merge::{MergeSource, Progress, Step, Tail};
+use hind_engine::storage::Level;
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_model::id::PageId;
@@ -144,6 +145,7 @@ impl Node {
         let replication = self.replication.as_mut().expect(PAIRED);
         let is_merging = matches!(replication.pair.role(), Role::Merging { .. });
         let link = replication.pair.partner().filter(|_| is_merging);
+        let level = link.map_or(Level::FIRST, |link| replication.pair.level_of(link));
         let outgoing = replication
             .outgoing_merge
             .as_mut()
@@ -161,7 +163,7 @@ impl Node {
         {
             outgoing.sent += 1;
             match walk.next(state) {
-                Step::Give(item) => items.push(item.encode()),
+                Step::Give(item) => items.push(item.encode_at(level)),
                 Step::End => {
                     outgoing.ended = true;
                     items.push(bytes::Bytes::new());

@@ -206,7 +206,7 @@ fn a_manifest_that_an_older_release_has_not_kept_current_is_ignored() {
     assert!(!broker.files.contains_key(&Segment(1)));
     broker.manifest = stale;
     broker.crash_and_restart();
-    assert!(events(&broker).eq(&[Integrity::ManifestCreated(Level::HIGHEST)]));
+    assert!(events(&broker).eq(&[Integrity::ManifestCreated(Level::INITIAL)]));
 }
 
 #[test]
@@ -215,11 +215,11 @@ fn data_of_a_higher_level_is_refused_unchanged_also_in_a_pair() {
     pair.kill(BACKUP);
     let backup = &mut pair.brokers[BACKUP];
     let manifest = backup.manifest.as_mut().expect("it exists");
-    manifest[8] += 1;
+    manifest[8] = 4;
     let checksum = crc32c::crc32c(&[&manifest[..12], &manifest[16..64]].concat());
     manifest[12..16].copy_from_slice(&checksum.to_le_bytes());
     let before = Copy::of(backup);
-    backup.refuses_to_start("format level 3");
+    backup.refuses_to_start("format level 4");
     assert!((&backup.files, &backup.state, &backup.manifest) == (&before.0, &before.1, &before.2));
 }
 

@@ -11,6 +11,7 @@ use hind_model::id::*;
 use hind_model::message::properties::{DUPLICATE_ID, Value};
 
 use crate::scenarios::broker::*;
+use crate::scenarios::levels::at_level_2;
 use crate::scenarios::management::{Ask, request};
 use crate::scenarios::merge::heal;
 use crate::scenarios::pairs::{Pair, settings};
@@ -327,13 +328,31 @@ impl Pair {
 
 #[test]
 fn a_backup_takes_over_a_large_branch() {
-    let mut pair = Pair::start();
+    for (mut pair, level) in [(Pair::start(), 3), (at_level_2(Pair::start()), 2)] {
+        pair.fill(0);
+        pair.prepare_large(0);
+        assert!(pair.brokers[1].stored() > 10);
+        pair.kill(0);
+        assert!(pair.brokers[1].is_in_doubt());
+        pair.brokers[1].assert_prepared();
+        pair.brokers[1].assert_level(level);
+    }
+}
+
+#[test]
+fn a_branch_whose_parts_have_the_forms_of_level_2_is_decided_at_level_3() {
+    let mut pair = at_level_2(Pair::start());
     pair.fill(0);
     pair.prepare_large(0);
-    assert!(pair.brokers[1].stored() > 10);
+    pair.kill(1);
+    pair.level = Level::HIGHEST;
+    pair.restart(1);
+    pair.brokers[0].connect(8, "a");
+    pair.brokers[0].ask(8, commit());
+    pair.pass(5_000);
     pair.kill(0);
-    assert!(pair.brokers[1].is_in_doubt());
-    pair.brokers[1].assert_prepared();
+    pair.brokers[1].assert_level(3);
+    pair.brokers[1].assert_committed();
 }
 
 #[test]
@@ -363,8 +382,9 @@ fn a_large_commit_is_one_step_only_while_the_backup_is_at_level_1() {
 fn a_backup_at_level_1_gets_a_large_branch_in_one_piece() {
     for joins_later in [false, true] {
         let mut pair = Pair::start();
-        if !joins_later {
-            pair.restart_backup_at_level_1();
+        match joins_later {
+            true => pair = at_level_2(pair),
+            false => pair.restart_backup_at_level_1(),
         }
         pair.fill(0);
         pair.prepare_large(0);

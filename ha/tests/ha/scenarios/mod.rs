@@ -32,6 +32,7 @@ mod large_files;
 mod large_limits;
 mod large_messages;
 mod last_value;
+mod levels;
 mod limits;
 mod load;
 mod management;

@@ -31,7 +31,7 @@ struct Pair {
     up: [bool; 2],
 }
 
-fn settings(primary: bool, failover_on_shutdown: bool) -> Settings {
+pub(crate) fn settings(primary: bool, failover_on_shutdown: bool) -> Settings {
     let name = if primary { "primary" } else { "backup" };
     Settings {
         store: Some(StoreSettings {

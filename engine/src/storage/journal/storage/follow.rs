@@ -11,7 +11,7 @@ use crate::storage::journal::head::{HEAD, Head, record_size};
 use crate::storage::journal::header::POSITION_MAX;
 use crate::storage::journal::manifest::PeerSynced;
 use crate::storage::journal::replay::Visitor;
-use crate::storage::record::{Neighbours, Record};
+use crate::storage::record::{Neighbours, Record, kind};
 
 /// Why a piece of the replication stream was refused. None of it was accepted: the replica must disconnect, and the next stream
 /// starts after [`Storage::appended`].
@@ -235,6 +235,7 @@ impl Storage {
         }
         self.branch = Some(head.branch);
         self.appended = head.position;
+        self.raise_level(kind::level(head.kind));
         if let Record::Branch(start) = &record {
             self.branch_start = Some(start.clone());
         }
