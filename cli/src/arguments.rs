@@ -21,7 +21,7 @@ use std::ffi::OsString;
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// Print the version.
+    /// Print the version, the format level and the commit.
     #[arg(short = 'V', long)]
     version: bool,
 }
@@ -120,7 +120,7 @@ pub enum Request {
 /// Reads the words of a command line, the program's own name first.
 pub fn parse(words: &[OsString]) -> Request {
     match Arguments::try_parse_from(with_dashes(words)) {
-        Ok(arguments) if arguments.version => Request::Help(format!("{}\n", version::name())),
+        Ok(arguments) if arguments.version => Request::Help(format!("{}\n", version::build())),
         Ok(arguments) => Request::Run(arguments.command.map(Box::new)),
         Err(error) => match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {

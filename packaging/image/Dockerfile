@@ -6,6 +6,8 @@ FROM rust:1.95-bookworm AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends cmake python3
 WORKDIR /source
 COPY . .
+# The context has no .git, so pass the commit for `hind --version`: --build-arg HIND_COMMIT=$(git rev-parse HEAD)
+ARG HIND_COMMIT
 RUN cargo build --locked --profile dist
 RUN packaging/stage target/dist/hind /staged && packaging/image/rootfs /staged /rootfs \
     && chown 1001:0 /rootfs/var/lib/artemis-instance

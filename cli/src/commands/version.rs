@@ -5,6 +5,7 @@ use crate::failure::Outcome;
 use crate::instance;
 use crate::print_line;
 use hind_acceptors::startup::assembly::COMPATIBLE_WITH;
+use hind_engine::storage::Level;
 
 pub fn version() -> Outcome {
     let instance = instance::from_environment();
@@ -18,8 +19,17 @@ pub fn version() -> Outcome {
     Ok(())
 }
 
-/// One line that names both.
-pub fn name() -> String {
+/// The line of `--version`. Scripts cut words out of it, so it stays one line and grows only at its end.
+pub fn build() -> String {
+    let line = format!("{} format level {}", name(), Level::HIGHEST);
+    match env!("HIND_BUILT_FROM") {
+        "" => line,
+        commit => format!("{line} commit {commit:.12}"),
+    }
+}
+
+/// Names Hind's version and that of Artemis.
+fn name() -> String {
     format!(
         "Hind {} (compatible with Apache ActiveMQ Artemis {COMPATIBLE_WITH})",
         env!("CARGO_PKG_VERSION")

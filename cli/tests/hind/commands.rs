@@ -214,17 +214,23 @@ fn completions_and_manual_pages_come_from_the_same_definition() {
 }
 
 #[test]
-fn the_version_flag_prints_the_first_line_of_the_version_command() {
+fn the_version_flag_prints_the_first_line_of_the_version_command_with_level_and_commit() {
     let place = Place::new();
     let command = place.hind(&["version"]).out;
-    let first = command.split_inclusive('\n').next().expect("a line");
+    let first = command.lines().next().expect("a line");
     assert!(
         first.starts_with(concat!("Hind ", env!("CARGO_PKG_VERSION"))),
         "{first}"
     );
+    let level = hind_engine::storage::Level::HIGHEST;
+    let commit = match env!("HIND_BUILT_FROM") {
+        "" => String::new(),
+        id => format!(" commit {id:.12}"),
+    };
+    let line = format!("{first} format level {level}{commit}\n");
     for flag in ["--version", "-V"] {
         let done = place.hind(&[flag]);
-        assert_eq!((done.status, done.out.as_str()), (0, first), "{flag}");
+        assert_eq!((done.status, &done.out), (0, &line), "{flag}");
     }
 }
 

@@ -2,6 +2,7 @@
 //! The `hind` program from outside: commands in folders of their own.
 
 mod broker_properties;
+mod built_from;
 mod client_commands;
 mod commands;
 mod configuration;
