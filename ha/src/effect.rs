@@ -3,19 +3,22 @@
 
 use std::sync::Arc;
 
+use hind_engine::engine::Turn;
 use hind_engine::management::host::HostRequest;
 use hind_engine::notice::Notice;
+use hind_engine::storage::Storage;
 use hind_engine::storage::request::Request;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing;
+use hind_model::time::Now;
 use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
-use crate::members::Search;
-use crate::pair::HaEvent;
-use crate::peer::PeerRequest;
-use crate::shared_store::StoreRequest;
+use crate::discovery::Search;
+use crate::event::{ClusterEvent, HaEvent, Integrity};
+use crate::peer::{LinkId, Message, PeerRequest};
+use crate::store_lock::StoreRequest;
 
 #[doc(hidden)]
 pub use crate::compat::effect::*;
@@ -41,6 +44,38 @@ pub struct Effects {
     pub doors: Vec<HostCommand>,
     /// Other events, for the log.
     pub notices: Vec<Notice>,
+}
+
+impl Effects {
+    /// The context of a call to the engine, whose output goes to these effects.
+    pub(crate) fn turn<'a>(&'a mut self, now: Now, storage: &'a mut Storage) -> Turn<'a> {
+        Turn {
+            now,
+            storage,
+            events: &mut self.events,
+            notices: &mut self.notices,
+        }
+    }
+
+    /// Sends a message to the pair's other broker. Its link can be lost before an order is carried out; everything is
+    /// then sent again over the next link.
+    pub(crate) fn send_to_peer(&mut self, partner: Option<LinkId>, message: Message) {
+        if let Some(link) = partner {
+            self.peers.push(PeerRequest::Say(link, message));
+        }
+    }
+}
+
+impl Integrity {
+    pub(crate) fn log(self, effects: &mut Effects) {
+        effects.turnings.push(HaEvent::Integrity(self));
+    }
+}
+
+impl ClusterEvent {
+    pub(crate) fn log(self, effects: &mut Effects) {
+        effects.turnings.push(HaEvent::Cluster(self));
+    }
 }
 
 /// What the node asks of its host: to open or close the acceptors, to restart or to stop.

@@ -17,6 +17,9 @@ pub use hind_model::ha::NodeId;
 #[doc(hidden)]
 pub use crate::compat::identity::*;
 
+/// The invariant behind each `expect` on a node's [`NodeState`].
+pub(crate) const IDENTIFIED: &str = "a node has its identity before it replays its journal";
+
 const MAGIC: [u8; 8] = *b"HINDNODE";
 /// Version 1 had no [`HistoryEntry::highest_id`], and version 2 no peer address.
 const VERSION: u32 = 3;

@@ -19,7 +19,7 @@ use hind_model::topology::Member;
 use crate::arbiter::Answer;
 use crate::peer::{LinkId, PeerEvent};
 use crate::query::QueryRequest;
-use crate::shared_store::StoreEvent;
+use crate::store_lock::StoreEvent;
 
 /// One input of a turn.
 #[derive(Clone, PartialEq, Debug)]

@@ -9,22 +9,26 @@
 pub mod activation;
 pub mod arbiter;
 mod compat;
+mod discovery;
 pub mod effect;
+mod event;
 pub mod identity;
 pub mod input;
 pub mod integrity;
-mod late_tail;
 pub mod lease;
 pub mod members;
 pub mod node;
-mod node_request;
 pub mod pair;
 pub mod peer;
 pub mod query;
 pub mod quorum;
+mod reads;
+mod rejoin;
 pub mod replication;
+mod settings;
 pub mod shared_store;
 pub mod status;
+mod store_lock;
 
 pub use hind_model::ha::{cluster, connector, policy};
 pub use node::{ClusteredSettings, Node, Seed, Settings};

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The other nodes of the cluster, by the latest topology update about each, and this node's links to them.
 
-mod event;
 mod links;
-pub(crate) mod membership;
+mod membership;
 mod plan;
-mod search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::topology::Member;
 
-pub use event::ClusterEvent;
-pub use search::Search;
+pub use crate::discovery::Search;
+pub use crate::event::ClusterEvent;
+pub(crate) use membership::{Membership, Own};
 
 /// The limit on nodes, far above the size of any cluster.
 const MEMBERS_MAX: usize = 1_000;

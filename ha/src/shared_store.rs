@@ -13,85 +13,34 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_engine::engine::Engine;
 use hind_engine::management::facts::Backup;
-use hind_engine::notice::Notice;
 use hind_engine::storage::Level;
-use hind_engine::storage::request::Request;
-use hind_model::time::{Instant, Now};
+use hind_model::time::Instant;
 use hind_model::topology::Topology;
 
 use crate::activation::stage::Stage;
-use crate::effect::{Effects, HostCommand};
-use crate::node::{IDENTIFIED, Node};
-use crate::pair::HaEvent;
+use crate::effect::Effects;
+use crate::event::HaEvent;
+use crate::identity::NodeState;
 
+pub use crate::store_lock::{FailoverIntent, PeerStatus, Signature, StoreEvent, StoreRequest};
 pub use hind_model::ha::StoreSettings;
 
 #[doc(hidden)]
 pub use crate::compat::shared_store::*;
 
-/// Whether the last holder of a shared store's lock lets the backup take over.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum FailoverIntent {
-    /// No broker has served yet: the primary goes first.
-    #[default]
-    None,
-    /// Either broker may serve. A crash leaves this too.
-    Open,
-    /// The holder has stopped in order: the backup waits for the primary.
-    Kept,
-    /// The holder is about to release the lock, and the waiting broker may serve.
-    Leaving,
-}
-
-/// What the holder of a shared store's lock writes into the lock file.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Signature {
-    /// Whether the backup may take over.
-    pub legacy: FailoverIntent,
-    /// The node id.
-    pub node_id: Arc<str>,
-    /// The epoch in which it serves.
-    pub epoch: u64,
-    /// Where its clients reach it.
-    pub address: Option<Arc<str>>,
-}
-
-/// An event at the lock of a shared store.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum StoreEvent {
-    /// Another process held the lock at this time, with this signature.
-    Held(Instant, Signature),
-    /// This process has obtained the lock: the previous holder's signature, and the peer's status.
-    Locked(Signature, PeerStatus),
-    /// The peer has started or stopped while this broker serves.
-    Other(PeerStatus),
-    /// A [signature](StoreRequest::Sign) has been written.
-    Signed(FailoverIntent),
-    /// The lock was lost although this process did not release it, for this reason.
-    Lost(String),
-    /// The highest format level that the waiting peer has stated; `None` if it is absent, or states none.
-    OtherLevel(Option<Level>),
-}
-
-/// The status of the other broker of a shared store, as its lock shows it.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct PeerStatus {
-    /// Its address for clients, if it has ever run.
-    pub address: Option<Arc<str>>,
-    /// It runs, and waits for the lock.
-    pub waits: bool,
-}
-
-/// A request to the host about the lock of a shared store, carried out in order.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub enum StoreRequest {
-    /// Keep the lock, and open the store.
-    Open,
-    /// Release the lock, and request it again after a pause.
-    LetGo,
-    /// Write this signature, and report when it is written.
-    Sign(Signature),
+/// What a node does after an event at the lock.
+#[derive(Debug)]
+pub(crate) enum AfterLockEvent {
+    /// It holds the lock, and recovers the store.
+    Recover,
+    /// It stops in order.
+    Stop,
+    /// It has lost the lock for this reason, and acknowledges nothing more.
+    Fail(String),
+    /// Its store may rise to this format level.
+    AllowLevel(Level),
 }
 
 /// The state of a node with a shared store.
@@ -169,7 +118,7 @@ impl Store {
     }
 
     /// Overrides `failover-on-shutdown` until the node restarts.
-    pub(crate) fn set_failover_on_shutdown(&mut self, fails_over: bool) {
+    pub fn set_failover_on_shutdown(&mut self, fails_over: bool) {
         self.settings.failover_on_shutdown = fails_over;
     }
 
@@ -210,139 +159,124 @@ impl Store {
         self.published = Some(topology.clone());
         effects.topology = Some(topology);
     }
-}
 
-impl Node {
     /// Handles an event at the lock of the store.
-    pub(crate) fn on_store_event(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
-        let store = self.store.as_mut();
-        let store = store.expect("only a node with a shared store gets the events of its lock");
+    #[must_use]
+    pub fn on_event(
+        &mut self,
+        now: Instant,
+        event: StoreEvent,
+        stage: &Stage,
+        engine: &mut Engine,
+        effects: &mut Effects,
+    ) -> Option<AfterLockEvent> {
         match event {
-            StoreEvent::Held(asked, signature)
-                if matches!(self.activation, Stage::AwaitingLock) =>
-            {
-                store.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
-                store.other.clone_from(&signature.address);
+            StoreEvent::Held(asked, signature) if matches!(stage, Stage::AwaitingLock) => {
+                self.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
+                self.other.clone_from(&signature.address);
                 let epoch = signature.epoch;
-                store.signature = signature;
-                store.publish_topology(epoch, false, effects);
-                let primary = store.settings.primary;
-                let node_id = Arc::clone(&store.signature.node_id);
-                store.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
+                self.signature = signature;
+                self.publish_topology(epoch, false, effects);
+                let primary = self.settings.primary;
+                let node_id = Arc::clone(&self.signature.node_id);
+                self.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
             }
-            StoreEvent::Locked(signature, other)
-                if matches!(self.activation, Stage::AwaitingLock) =>
-            {
-                store.held = None;
-                let may_serve = store.may_serve(signature.legacy, &other, now.monotonic);
-                store.other = other.address.or(store.other.take());
+            StoreEvent::Locked(signature, other) if matches!(stage, Stage::AwaitingLock) => {
+                self.held = None;
+                let may_serve = self.may_serve(signature.legacy, &other, now);
+                self.other = other.address.or(self.other.take());
                 if other.waits {
-                    self.engine.set_backup_state(Backup::Waiting);
+                    engine.set_backup_state(Backup::Waiting);
                 }
                 if !may_serve {
                     effects.store.push(StoreRequest::LetGo);
                     if !other.waits {
-                        store.log_once(HaEvent::LeftToPrimary, effects);
+                        self.log_once(HaEvent::LeftToPrimary, effects);
                     }
-                    return;
+                    return None;
                 }
-                let primary = store.settings.primary;
-                store.log_once(HaEvent::HasLock { primary }, effects);
+                let primary = self.settings.primary;
+                self.log_once(HaEvent::HasLock { primary }, effects);
                 effects.store.push(StoreRequest::Open);
-                self.activation = Stage::ReadingState;
-                effects.disk.push(Request::ReadState);
+                return Some(AfterLockEvent::Recover);
             }
             StoreEvent::Other(other) => {
-                store.other = other.address.or(store.other.take());
-                self.engine.set_backup_state(if other.waits {
+                self.other = other.address.or(self.other.take());
+                engine.set_backup_state(if other.waits {
                     Backup::Waiting
                 } else {
                     Backup::Absent
                 });
-                if !matches!(self.activation, Stage::Serving) {
-                    return;
+                if !matches!(stage, Stage::Serving) {
+                    return None;
                 }
-                let epoch = store.signature.epoch;
-                store.publish_topology(epoch, true, effects);
-                if other.waits && !store.settings.primary && store.settings.standby.allow_failback {
-                    store.is_failing_back = true;
-                    store.log_once(HaEvent::PrimaryReturns, effects);
-                    self.stop_alone(now, effects);
+                let epoch = self.signature.epoch;
+                self.publish_topology(epoch, true, effects);
+                if other.waits && !self.settings.primary && self.settings.standby.allow_failback {
+                    self.is_failing_back = true;
+                    self.log_once(HaEvent::PrimaryReturns, effects);
+                    return Some(AfterLockEvent::Stop);
                 }
             }
             StoreEvent::OtherLevel(level) => {
-                self.storage.allow_level(level.unwrap_or(Level::FIRST))
+                return Some(AfterLockEvent::AllowLevel(level.unwrap_or(Level::FIRST)));
             }
             StoreEvent::Signed(FailoverIntent::Leaving) => {
-                store.is_leaving = true;
-                self.stop_alone(now, effects);
+                self.is_leaving = true;
+                return Some(AfterLockEvent::Stop);
             }
             StoreEvent::Signed(_) => {}
-            StoreEvent::Lost(why) => {
-                effects.notices.push(Notice::StorageFailed(why));
-                self.fail_storage(now, effects);
-            }
+            StoreEvent::Lost(why) => return Some(AfterLockEvent::Fail(why)),
             // It was in flight when the stage changed.
             StoreEvent::Held(..) | StoreEvent::Locked(..) => {}
         }
-    }
-
-    /// Waits for the lock; nothing is read before it is obtained.
-    pub(crate) fn await_lock(&mut self, effects: &mut Effects) {
-        self.activation = Stage::AwaitingLock;
-        effects.doors.push(HostCommand::Ajar);
+        None
     }
 
     /// Writes this broker's signature and publishes the topology, as it begins to serve.
-    pub(crate) fn sign(&mut self, effects: &mut Effects) {
-        let Some(store) = &mut self.store else { return };
-        let identity = self.identity.as_ref().expect(IDENTIFIED);
+    pub fn sign(&mut self, identity: &NodeState, effects: &mut Effects) {
         assert_eq!(
-            store.held, None,
+            self.held, None,
             "§5: only the holder of the store's lock serves"
         );
-        store.signature = Signature {
+        self.signature = Signature {
             legacy: FailoverIntent::Open,
             node_id: identity.node_id.to_string().into(),
             epoch: identity.epoch,
-            address: store.settings.address.clone(),
+            address: self.settings.address.clone(),
         };
         effects
             .store
-            .push(StoreRequest::Sign(store.signature.clone()));
-        store.publish_topology(identity.epoch, true, effects);
-        if !store.settings.primary {
+            .push(StoreRequest::Sign(self.signature.clone()));
+        self.publish_topology(identity.epoch, true, effects);
+        if !self.settings.primary {
             effects.turnings.push(HaEvent::BackupServes);
         }
     }
 
     /// Before a stop with failover: redirects the clients to the peer, but only after the peer has learnt that the lock
     /// is about to be free, or it would send them back. Returns whether the stop has to wait for that.
-    pub(crate) fn redirect_to_peer(&mut self, effects: &mut Effects) -> bool {
-        let Some(store) = &mut self.store else {
-            return false;
-        };
-        if !store.is_failing_back && !store.settings.failover_on_shutdown {
+    pub fn redirect_to_peer(&mut self, effects: &mut Effects) -> bool {
+        if !self.is_failing_back && !self.settings.failover_on_shutdown {
             return false;
         }
-        if store.is_leaving {
+        if self.is_leaving {
             // Newer than this broker's updates, and older than its successor's.
-            let epoch = store.signature.epoch + 1;
-            store.publish_topology(epoch, false, effects);
+            let epoch = self.signature.epoch + 1;
+            self.publish_topology(epoch, false, effects);
             return false;
         }
-        store.signature.legacy = FailoverIntent::Leaving;
-        let signature = store.signature.clone();
+        self.signature.legacy = FailoverIntent::Leaving;
+        let signature = self.signature.clone();
         effects.store.push(StoreRequest::Sign(signature));
         true
     }
 
     /// After an orderly stop without failover: reserves the store for the primary.
-    pub(crate) fn leave_store(&mut self, effects: &mut Effects) {
-        let Some(store) = &mut self.store else { return };
-        if !store.is_failing_back && !store.settings.failover_on_shutdown {
-            store.signature.legacy = FailoverIntent::Kept;
-            let signature = store.signature.clone();
+    pub fn leave(&mut self, effects: &mut Effects) {
+        if !self.is_failing_back && !self.settings.failover_on_shutdown {
+            self.signature.legacy = FailoverIntent::Kept;
+            let signature = self.signature.clone();
             effects.store.push(StoreRequest::Sign(signature));
         }
     }

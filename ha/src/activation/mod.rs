@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The life cycle of a node: recovery, activation and shutdown.
+//! The stages of a node, its recovery, and the rules for a scale-down.
 
-mod recovery;
+pub(crate) mod late_tail;
+pub(crate) mod recovery;
 pub(crate) mod scale_down;
-mod shutdown;
 pub mod stage;

@@ -1,114 +1,106 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Recovery: reads `node.state` and replays the journal.
+//! Recovery: reads `node.state` and replays the journal, or salvages a damaged one.
+
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use hind_engine::engine::Engine;
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Content, Replay};
-use hind_model::random::Random;
+use hind_engine::storage::file::File;
+use hind_engine::storage::record::Record;
+use hind_engine::storage::request::{
+    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request, Segment,
+};
+use hind_engine::storage::{Content, Damage, Liveness, Replay, Salvage, Storage};
 
+use super::late_tail::LateTails;
 use super::stage::Stage;
 use crate::effect::Effects;
-use crate::identity::{BrokerId, NodeId, NodeState};
-use crate::integrity::Startup;
-use crate::node::Node;
+use crate::identity::{IDENTIFIED, Mark, NodeState};
+use crate::integrity::{Checkpoint, Startup};
+use crate::pair::Pair;
+use crate::settings::{self, ClusteredSettings, Seed};
 
 /// The invariant behind the disk's answers during recovery.
 const RECOVERING: &str = "only the end of the node interrupts recovery";
 
-impl Node {
-    pub(crate) fn state_read(&mut self, state: Option<Bytes>, effects: &mut Effects) {
-        match self.activation {
+/// Why the broker does not start.
+pub(crate) type Refused = String;
+
+/// The parts of a node that recovery builds from the disk's answers, in the stages from `ReadingState` to `Syncing`.
+#[derive(Debug)]
+pub(crate) struct Recovery<'a> {
+    pub settings: &'a ClusteredSettings,
+    pub seed: Seed,
+    pub stage: &'a mut Stage,
+    pub identity: &'a mut Option<NodeState>,
+    pub storage: &'a mut Storage,
+    pub engine: &'a mut Engine,
+    pub startup: &'a mut Startup,
+    pub checkpoint: &'a mut Checkpoint,
+    pub late_tails: &'a mut LateTails,
+    /// Set for a broker of a replicated pair.
+    pub pair: Option<&'a mut Pair>,
+}
+
+impl Recovery<'_> {
+    /// Takes this identity for the run, or a new one if the broker has none.
+    pub fn set_identity(&mut self, state: Option<NodeState>, effects: &mut Effects) {
+        let state = state.unwrap_or_else(|| settings::first_identity(self.settings, self.seed));
+        let run = self.seed.run();
+        log_node_id(self.identity.insert(NodeState { run, ..state }), effects);
+    }
+
+    pub fn state_read(&mut self, state: Option<Bytes>, effects: &mut Effects) {
+        match *self.stage {
             Stage::ReadingState => {}
             Stage::Ended => return,
             _ => unreachable!("{RECOVERING}"),
         }
-        self.startup.state = state;
-        self.activation = Stage::Listing;
+        self.startup.state_read(state);
+        *self.stage = Stage::Listing;
         effects
             .disk
             .extend([Request::ReadManifest, Request::ListSegments]);
     }
 
-    /// Sixteen random bytes for each of a broker id and a node id. `salt` tells apart the ids of one run.
-    pub(crate) fn random_ids(&self, salt: u64) -> (BrokerId, NodeId) {
-        let high = u64::try_from(self.seed.0 >> 64).expect("shifted to 64 bits");
-        let mut random = Random::new(high ^ salt);
-        let mut id =
-            || (u128::from(random.number()) << 64 | u128::from(random.number())).to_be_bytes();
-        (BrokerId(id()), NodeId(id()))
-    }
-
-    /// The identity of a broker without `node.state`. In a pair it has no node id until it has asked its peer.
-    pub(crate) fn first_identity(&self) -> NodeState {
-        let (broker, node) = self.random_ids(0);
-        match &self.settings.pair {
-            Some(pair) => match pair.coordination {
-                Some(shared) => NodeState::first(broker, shared),
-                None if pair.primary && !self.settings.journal.persistence => {
-                    NodeState::first(broker, node)
-                }
-                None => NodeState::first_standby(broker),
-            },
-            None => NodeState::first(broker, node),
-        }
-    }
-
-    /// Takes this identity for the run.
-    pub(crate) fn set_identity(&mut self, state: NodeState, effects: &mut Effects) {
-        let bytes = self.seed.0.to_le_bytes();
-        self.identity = Some(NodeState {
-            run: crc32c::crc32c(&bytes),
-            ..state
-        });
-        self.log_node_id(effects);
-    }
-
-    pub(crate) fn log_node_id(&self, effects: &mut Effects) {
-        if let Some(identity) = self.identity.as_ref().filter(|it| !it.is_new()) {
-            effects.notices.push(Notice::Identified {
-                node_id: identity.node_id.to_string(),
-            });
-        }
-    }
-
-    pub(crate) fn listed(&mut self, segments: Vec<Segment>, effects: &mut Effects) {
-        match self.activation {
+    pub fn listed(&mut self, segments: Vec<Segment>, effects: &mut Effects) -> Result<(), Refused> {
+        match *self.stage {
             Stage::Listing => {}
-            Stage::Ended => return,
+            Stage::Ended => return Ok(()),
             _ => unreachable!("{RECOVERING}"),
         }
-        self.startup.segments.clone_from(&segments);
-        let is_paired = self.replication.is_some();
-        let state = match self
-            .startup
-            .choose_state(&mut self.checkpoint, is_paired, effects)
-        {
-            Ok(state) => state,
-            Err(why) => return self.refuse(why, effects),
-        };
-        self.startup.lacks_state = state.is_none();
-        self.set_identity(state.unwrap_or_else(|| self.first_identity()), effects);
-        if let Err(damage) = self.checkpoint.written.check_files(&segments) {
+        let (state, checkpoint) =
+            self.startup
+                .choose_state(&segments, self.pair.is_some(), effects)?;
+        *self.checkpoint = checkpoint;
+        self.set_identity(state, effects);
+        if let Err(damage) = self.checkpoint.written().check_files(&segments) {
             return self.found_damage(&damage, effects);
         }
         let total = segments.len() as u64;
         let replay = Box::new(Replay::new(segments));
         let first = replay.next_segment();
-        self.activation = Stage::Replaying {
+        *self.stage = Stage::Replaying {
             replay,
             total,
             read: 0,
         };
         match first {
             Some(first) => effects.disk.push(Request::ReadSegment(first)),
-            None => self.replayed(effects),
+            None => return self.replayed(effects),
         }
+        Ok(())
     }
 
-    pub(crate) fn replay(&mut self, segment: Segment, content: Content, effects: &mut Effects) {
-        if matches!(self.activation, Stage::Salvaging(_))
-            && let Stage::Salvaging(salvage) = std::mem::take(&mut self.activation)
+    pub fn replay(
+        &mut self,
+        segment: Segment,
+        content: Content,
+        effects: &mut Effects,
+    ) -> Result<(), Refused> {
+        if matches!(*self.stage, Stage::Salvaging(_))
+            && let Stage::Salvaging(salvage) = std::mem::take(self.stage)
         {
             return self.continue_salvage(salvage, Some((segment, &content)), effects);
         }
@@ -116,14 +108,20 @@ impl Node {
             replay,
             total,
             read,
-        } = &mut self.activation
+        } = self.stage
         else {
             // The node has ended, or has stopped serving since it read the segment for its replica.
-            return;
+            return Ok(());
         };
-        let engine = &mut self.engine;
-        let mut rebuilt = self.identity.as_mut().filter(|_| self.startup.lacks_state);
-        let length = self.checkpoint.written.check_length(segment, content.len());
+        let engine = &mut *self.engine;
+        let mut rebuilt = self
+            .identity
+            .as_mut()
+            .filter(|_| self.startup.lacks_state());
+        let length = self
+            .checkpoint
+            .written()
+            .check_length(segment, content.len());
         let outcome = replay.segment(segment, content, &mut |live, position, record| {
             if let Some(state) = &mut rebuilt {
                 Startup::note_epoch(
@@ -146,16 +144,17 @@ impl Node {
         });
         match replay.next_segment() {
             Some(next) => effects.disk.push(Request::ReadSegment(next)),
-            None => self.replayed(effects),
+            None => return self.replayed(effects),
         }
+        Ok(())
     }
 
-    fn replayed(&mut self, effects: &mut Effects) {
-        let Stage::Replaying { replay, .. } = std::mem::take(&mut self.activation) else {
+    fn replayed(&mut self, effects: &mut Effects) -> Result<(), Refused> {
+        let Stage::Replaying { replay, .. } = std::mem::take(self.stage) else {
             unreachable!("a replay ends in the stage `Replaying`");
         };
-        let manifest = self.checkpoint.written;
-        let recovered = replay.finish(&mut self.storage);
+        let manifest = self.checkpoint.written();
+        let recovered = replay.finish(self.storage);
         match recovered.and_then(|it| manifest.check_end(it.last).map(|()| it)) {
             Ok(recovered) => {
                 effects.notices.push(Notice::Recovered {
@@ -163,12 +162,129 @@ impl Node {
                     records: recovered.records,
                     torn: recovered.torn_bytes,
                 });
-                self.copy_late_tails(recovered.late, effects);
+                let identity = self.identity.as_ref().expect(IDENTIFIED);
+                self.late_tails.copy(recovered.late, identity, effects);
                 self.storage.record_peer_synced(manifest.peer_synced);
-                self.storage.raise_level(self.checkpoint.level);
+                self.storage.raise_level(self.checkpoint.level());
                 self.check_files(effects);
+                Ok(())
             }
             Err(damage) => self.found_damage(&damage, effects),
         }
+    }
+
+    /// Recovery has found damage. A broker of a pair reads the journal again for whatever is intact; any other stops.
+    fn found_damage(&mut self, damage: &Damage, effects: &mut Effects) -> Result<(), Refused> {
+        self.startup
+            .judge_damage(damage, self.pair.is_some(), effects)?;
+        *self.engine = settings::new_engine(self.settings, self.seed);
+        *self.storage = Storage::new(self.settings.journal.clone());
+        let salvage = Salvage::new(self.startup.segments().to_vec(), self.checkpoint.written());
+        self.continue_salvage(Box::new(salvage), None, effects)
+    }
+
+    /// Takes the segment that was read, if any; reads the next one, or ends the salvage.
+    fn continue_salvage(
+        &mut self,
+        mut salvage: Box<Salvage>,
+        read: Option<(Segment, &[u8])>,
+        effects: &mut Effects,
+    ) -> Result<(), Refused> {
+        let Self {
+            engine, startup, ..
+        } = self;
+        let mut unused = Liveness::default();
+        let mut apply = |position, record: Record| {
+            startup.note_salvaged(position, &record);
+            engine.replay(&record, &mut unused);
+        };
+        if let Some((segment, bytes)) = read
+            && let Err(damage) = salvage.segment(segment, bytes, &mut apply)
+        {
+            return self.found_damage(&damage, effects);
+        }
+        if let Some(next) = salvage.next_segment() {
+            effects.disk.push(Request::ReadSegment(next));
+            *self.stage = Stage::Salvaging(salvage);
+            return Ok(());
+        }
+        let salvaged = salvage.finish(&mut apply);
+        let (last, lost_up_to) = (salvaged.last, salvaged.lost_up_to());
+        self.engine.salvaged(self.startup.end_salvage(salvaged));
+        self.storage
+            .record_peer_synced(self.checkpoint.written().peer_synced);
+        // Only in memory: if the operator restores the file, the broker starts as it was.
+        self.identity.as_mut().expect(IDENTIFIED).mark = Mark::Out;
+        let end = last.max(self.checkpoint.written().synced);
+        let pair = self
+            .pair
+            .as_mut()
+            .expect("only a broker of a pair salvages its journal");
+        pair.hold_damaged(end, lost_up_to);
+        self.sync_recovered(effects);
+        Ok(())
+    }
+
+    /// The journal is intact. A broker without a peer also makes sure that its pages and large bodies exist: serving
+    /// without them would acknowledge their messages as lost, although their volume may only be unmounted.
+    fn check_files(&mut self, effects: &mut Effects) {
+        let mut missing = BTreeSet::new();
+        if self.pair.is_none() {
+            self.engine.replayed(self.storage.live());
+            missing = self.engine.state().files();
+        }
+        if missing.is_empty() {
+            return self.sync_recovered(effects);
+        }
+        *self.stage = Stage::CheckingFiles { missing, lists: 0 };
+        let lists = [
+            Request::Page(PageRequest::List),
+            Request::Large(LargeRequest::List),
+        ];
+        effects.disk.extend(lists);
+    }
+
+    /// The disk has listed the pages or the large bodies.
+    pub fn files_listed(
+        &mut self,
+        completion: Completion,
+        effects: &mut Effects,
+    ) -> Result<(), Refused> {
+        let Stage::CheckingFiles { missing, lists } = self.stage else {
+            // The node has stopped serving, or has ended.
+            return Ok(());
+        };
+        let found: Vec<File> = match completion {
+            Completion::Page(PageCompletion::Pages(pages)) => {
+                pages.into_iter().map(File::Page).collect()
+            }
+            Completion::Large(LargeCompletion::Files(bodies)) => {
+                bodies.into_iter().map(File::Body).collect()
+            }
+            _ => unreachable!("a starting node only lists pages and large bodies"),
+        };
+        for file in &found {
+            missing.remove(file);
+        }
+        *lists += 1;
+        if *lists < 2 {
+            return Ok(());
+        }
+        Startup::judge_missing(missing)?;
+        self.sync_recovered(effects);
+        Ok(())
+    }
+
+    fn sync_recovered(&mut self, effects: &mut Effects) {
+        *self.stage = Stage::Syncing;
+        effects.disk.push(Request::SyncAll);
+    }
+}
+
+/// Logs the node id, if the broker has one.
+pub(crate) fn log_node_id(identity: &NodeState, effects: &mut Effects) {
+    if !identity.is_new() {
+        let node_id = identity.node_id.to_string();
+        effects.notices.push(Notice::Identified { node_id });
     }
 }

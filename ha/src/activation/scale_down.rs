@@ -1,70 +1,72 @@
 // SPDX-License-Identifier: Apache-2.0
 //! When a node scales down, and what it does afterwards. It keeps serving meanwhile; the engine turns its clients away.
 
+use hind_engine::engine::Engine;
 use hind_engine::management::facts::ScaleDownEnd;
 use hind_engine::notice::Notice;
-use hind_model::ha::connector::Connector;
+use hind_engine::storage::Storage;
 use hind_model::ha::policy::{HaPolicy, ReplicationRole, SharedStoreRole};
 use hind_model::settings::ScaleDownTrigger;
 use hind_model::time::Now;
 
-use super::stage::Stage;
 use crate::effect::{Effects, HostCommand};
-use crate::node::{Node, turn};
+use crate::settings::ClusteredSettings;
 
 /// Whether a stop has to wait for a scale-down.
-pub(crate) fn must_precede_stop(node: &Node) -> bool {
-    let is_due = scales_down_on(node, ScaleDownTrigger::Stop) && !node.engine.has_scaled_down();
-    is_due || node.engine.is_scaling_down()
-}
-
-/// Scales down, and then stops. `first` is tried before the configured targets.
-pub(crate) fn begin(node: &mut Node, first: Option<&Connector>, now: Now, effects: &mut Effects) {
-    if matches!(node.activation, Stage::Serving) {
-        let turn = &mut turn(now, &mut node.storage, effects);
-        node.engine.scale_down(first, true, turn);
-    }
+pub(crate) fn must_precede_stop(settings: &ClusteredSettings, engine: &Engine) -> bool {
+    let is_due = scales_down_on(settings, ScaleDownTrigger::Stop) && !engine.has_scaled_down();
+    is_due || engine.is_scaling_down()
 }
 
 /// Opens the acceptors of a node that has become active, unless it is a backup that scales down instead, or has a scale-down
 /// to finish first.
-pub(crate) fn begin_or_open(node: &mut Node, now: Now, effects: &mut Effects) {
-    let is_due = scales_down_on(node, ScaleDownTrigger::Activation);
-    let turn = &mut turn(now, &mut node.storage, effects);
-    node.engine.restore_scale_downs(turn);
+pub(crate) fn begin_or_open(
+    settings: &ClusteredSettings,
+    now: Now,
+    storage: &mut Storage,
+    engine: &mut Engine,
+    effects: &mut Effects,
+) {
+    let is_due = scales_down_on(settings, ScaleDownTrigger::Activation);
+    let turn = &mut effects.turn(now, storage);
+    engine.restore_scale_downs(turn);
     if is_due {
-        node.engine.scale_down(None, false, turn);
-    } else if !node.engine.is_scaling_down() {
+        engine.scale_down(None, false, turn);
+    } else if !engine.is_scaling_down() {
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }
 }
 
+/// Opens the acceptors after a scale-down that no stop follows.
+///
 /// A backup that has scaled down stays closed to clients until its primary takes over again. It cannot stop: a replicating
 /// primary waits for the broker that was active last.
-pub(crate) fn ended(node: &mut Node, end: ScaleDownEnd, now: Now, effects: &mut Effects) {
-    if !matches!(node.activation, Stage::Serving) {
-        return;
-    }
+pub(crate) fn reopen_if_due(
+    end: &ScaleDownEnd,
+    settings: &ClusteredSettings,
+    now: Now,
+    storage: &mut Storage,
+    engine: &mut Engine,
+    effects: &mut Effects,
+) {
     let awaits_primary =
-        scales_down_on(node, ScaleDownTrigger::Activation) && allows_failback(node);
-    if end.stops {
-        node.stop(now, effects);
-    } else if !end.is_complete || !awaits_primary {
-        let turn = &mut turn(now, &mut node.storage, effects);
-        node.engine.resume_after_scale_down(turn);
+        scales_down_on(settings, ScaleDownTrigger::Activation) && allows_failback(settings);
+    if !end.is_complete || !awaits_primary {
+        let turn = &mut effects.turn(now, storage);
+        engine.resume_after_scale_down(turn);
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }
 }
 
-fn scales_down_on(node: &Node, trigger: ScaleDownTrigger) -> bool {
-    let settings = node.settings.cluster.scale_down.as_ref();
-    settings.is_some_and(|it| it.trigger == trigger)
+fn scales_down_on(settings: &ClusteredSettings, trigger: ScaleDownTrigger) -> bool {
+    let scale_down = settings.cluster.scale_down.as_ref();
+    scale_down.is_some_and(|it| it.trigger == trigger)
 }
 
-fn allows_failback(node: &Node) -> bool {
-    match &node.settings.policy {
+fn allows_failback(settings: &ClusteredSettings) -> bool {
+    match &settings.policy {
         HaPolicy::Replication(it) => {
             matches!(it.role, ReplicationRole::Backup(it) if it.allow_failback)
         }

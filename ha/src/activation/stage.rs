@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use hind_engine::storage::file::File;
 use hind_engine::storage::{Branch, Replay, Salvage};
 
-use crate::replication::TailCut;
+use crate::rejoin::TailCut;
 
 /// The stage of a node's life cycle. Each variant names what the node waits for.
 #[derive(Debug, Default)]
@@ -83,6 +83,11 @@ impl Stage {
     /// Whether it acknowledges and delivers.
     pub fn serves(&self) -> bool {
         matches!(self, Self::Serving | Self::Stopping)
+    }
+
+    /// Whether it replicates from its peer, or may begin to.
+    pub(crate) fn stands_by(&self) -> bool {
+        matches!(self, Self::Standing | Self::Arriving { .. })
     }
 
     /// Whether it has stopped serving in favour of its peer.

@@ -4,14 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::storage::request::{Batch, Request};
-use hind_engine::storage::{Level, Manifest};
+use hind_engine::storage::request::Request;
+use hind_engine::storage::{Level, Manifest, Storage};
 use hind_model::time::Instant;
 
-use super::Integrity;
-use crate::activation::stage::Stage;
 use crate::effect::Effects;
-use crate::node::{Node, Writer};
 
 /// How long the manifest may lag. It bounds the extra syncs, and the records whose damage after a crash looks like an
 /// unfinished write.
@@ -20,87 +17,82 @@ const LAG: Duration = Duration::from_secs(1);
 /// The manifest on the disk, and when it is rewritten.
 #[derive(Debug)]
 pub(crate) struct Checkpoint {
-    pub written: Manifest,
+    written: Manifest,
     /// The format level that the manifest and `node.state` state.
-    pub level: Level,
-    pub due: Option<Instant>,
+    level: Level,
+    due: Option<Instant>,
 }
 
 impl Default for Checkpoint {
     fn default() -> Self {
-        Self {
-            written: Manifest::default(),
-            level: Level::INITIAL,
-            due: None,
-        }
+        Self::new(Manifest::default(), Level::INITIAL)
     }
 }
 
-impl Node {
-    /// Hands a batch of records to the disk. If they raise the store's format level, the files that state it go first.
-    pub(crate) fn write_batch(&mut self, batch: Batch, effects: &mut Effects) {
-        let level = self.storage.level();
-        if level > self.checkpoint.level {
-            self.checkpoint.level = level;
-            self.write_state(Writer::Level, effects);
-            Integrity::LevelRaised(level).log(effects);
+impl Checkpoint {
+    /// Starts from what recovery has read.
+    pub fn new(written: Manifest, level: Level) -> Self {
+        Self {
+            written,
+            level,
+            due: None,
         }
-        effects.disk.push(Request::Batch(batch));
+    }
+
+    /// The manifest on the disk.
+    pub fn written(&self) -> Manifest {
+        self.written
+    }
+
+    pub fn level(&self) -> Level {
+        self.level
+    }
+
+    /// Takes the level of the store's records if it is higher. Returns whether it is, so that the files have to state it.
+    #[must_use]
+    pub fn raise_level(&mut self, level: Level) -> bool {
+        let rises = level > self.level;
+        self.level = self.level.max(level);
+        rises
+    }
+
+    /// The store has been set aside, and begins again empty.
+    pub fn reset_level(&mut self) {
+        self.level = Level::INITIAL;
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due
     }
 
     /// A batch has been stored. This must precede the releases that it allows.
-    pub(crate) fn note_files(&mut self, effects: &mut Effects) {
-        let manifest = self.storage.manifest();
-        if self.is_running() && !manifest.has_same_files(&self.checkpoint.written) {
-            self.write_manifest(manifest, None, effects);
+    pub fn note_files(&mut self, storage: &Storage, effects: &mut Effects) {
+        let manifest = storage.manifest();
+        if !manifest.has_same_files(&self.written) {
+            self.write(manifest, None, effects);
         }
     }
 
-    /// The end of a turn.
-    pub(crate) fn checkpoint_if_due(&mut self, now: Instant, effects: &mut Effects) {
-        let due = self.checkpoint.due;
-        if !self.is_running() {
-            self.checkpoint.due = None;
-        } else if due.is_some_and(|due| due <= now) {
-            self.checkpoint.due = None;
-            self.write_manifest(self.storage.manifest(), None, effects);
-            // The replica learns from notes how far this journal is synced.
-            let has_replica = self
-                .replication
-                .as_ref()
-                .is_some_and(|replication| replication.feed.is_some());
-            if has_replica && let Some(batch) = self.storage.seal() {
-                self.ship(&batch, effects);
-                effects.disk.push(Request::Batch(batch));
-            }
-        } else if due.is_none() && self.storage.manifest() != self.checkpoint.written {
-            self.checkpoint.due = Some(now.after(LAG));
+    /// The end of a turn with a running journal. Returns whether the manifest was due, and is being written.
+    pub fn advance(&mut self, now: Instant, storage: &Storage, effects: &mut Effects) -> bool {
+        let is_due = self.due.take_if(|due| *due <= now).is_some();
+        if is_due {
+            self.write(storage.manifest(), None, effects);
+        } else if self.due.is_none() && storage.manifest() != self.written {
+            self.due = Some(now.after(LAG));
         }
+        is_due
+    }
+
+    /// The end of a turn without a running journal.
+    pub fn cancel(&mut self) {
+        self.due = None;
     }
 
     /// Writes the manifest, with a copy of `node.state` if that is about to be written.
-    pub(crate) fn write_manifest(
-        &mut self,
-        manifest: Manifest,
-        state: Option<&Bytes>,
-        effects: &mut Effects,
-    ) {
-        self.checkpoint.written = manifest;
-        let bytes = manifest.encode_at(self.checkpoint.level, state.map(|it| &it[..]));
+    pub fn write(&mut self, manifest: Manifest, state: Option<&Bytes>, effects: &mut Effects) {
+        self.written = manifest;
+        let bytes = manifest.encode_at(self.level, state.map(|it| &it[..]));
         effects.disk.push(Request::WriteManifest(bytes));
-    }
-
-    /// The journal is recovered, intact, and not being given up.
-    pub(crate) fn is_running(&self) -> bool {
-        let runs = matches!(
-            self.activation,
-            Stage::Serving
-                | Stage::Stopping
-                | Stage::Standing
-                | Stage::Arriving { .. }
-                | Stage::Ceased
-                | Stage::Parting { .. }
-        );
-        runs && self.settings.journal.persistence && self.startup.salvaged.is_none()
     }
 }

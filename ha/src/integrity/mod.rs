@@ -9,22 +9,12 @@
 //! | `repair` | while running | replaces damaged parts of pages and large bodies with the peer's |
 
 mod checkpoint;
-mod event;
 mod repair;
 mod scrub;
 mod startup;
 
+pub use crate::event::Integrity;
 pub(crate) use checkpoint::Checkpoint;
-pub use event::Integrity;
-pub(crate) use repair::Repairs;
+pub(crate) use repair::{Repairs, Round};
 pub(crate) use scrub::Scrub;
 pub(crate) use startup::Startup;
-
-use crate::effect::Effects;
-use crate::pair::HaEvent;
-
-impl Integrity {
-    pub(crate) fn log(self, effects: &mut Effects) {
-        effects.turnings.push(HaEvent::Integrity(self));
-    }
-}

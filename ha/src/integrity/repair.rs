@@ -9,18 +9,18 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::storage::Level;
+use hind_engine::state::State;
 use hind_engine::storage::file::File;
 use hind_engine::storage::large_message::CHUNK;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion};
-use hind_model::time::{Instant, Now};
+use hind_model::time::Instant;
 
-use super::Integrity;
+use super::{Integrity, Scrub};
 use crate::effect::Effects;
-use crate::node::{IDENTIFIED, Node};
+use crate::identity::NodeState;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
-use crate::replication::{PAIRED, Reader};
+use crate::reads::{Reader, Reads};
 
 /// How often a part is read again while the peer is away: the failure may have passed, or the file been restored.
 const RETRY: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ const RETRY: Duration = Duration::from_secs(1);
 pub(crate) struct Repairs {
     /// In the order of their answers. An intact read waits here only behind a damaged one of the same file.
     held: VecDeque<Held>,
-    pub retry_at: Option<Instant>,
+    retry_at: Option<Instant>,
     /// An operator has given up waiting for an absent peer.
     abandoned: bool,
 }
@@ -92,15 +92,22 @@ impl Repairs {
         self.abandoned |= !self.held.is_empty();
         !self.held.is_empty()
     }
-}
 
-impl Node {
+    pub fn deadline(&self) -> Option<Instant> {
+        self.retry_at
+    }
+
     /// The disk has answered a read of the engine. The answer comes back unless it has to wait.
-    pub(crate) fn hold_if_damaged(&mut self, part: Part, answer: Completion) -> Option<Completion> {
+    pub fn hold_if_damaged(
+        &mut self,
+        part: Part,
+        answer: Completion,
+        state: &State,
+    ) -> Option<Completion> {
         let damage = verify(&part, &answer)
             .err()
-            .filter(|_| self.has_file(part.file));
-        let held = &mut self.replication.as_mut().expect(PAIRED).repairs.held;
+            .filter(|_| has_file(state, part.file));
+        let held = &mut self.held;
         if damage.is_none() && !held.iter().any(|it| it.part.file == part.file) {
             return Some(answer);
         }
@@ -109,7 +116,14 @@ impl Node {
     }
 
     /// The disk has answered a read of the scrub.
-    pub(crate) fn part_scrubbed(&mut self, now: Now, part: Part, answer: &Completion) {
+    pub fn part_scrubbed(
+        &mut self,
+        now: Instant,
+        part: Part,
+        answer: &Completion,
+        state: &State,
+        scrub: &mut Scrub,
+    ) {
         let verified = verify(&part, answer);
         let held = match &verified {
             Err(damage) => Some(Held::new(part, None, Some(damage.clone()))),
@@ -123,21 +137,15 @@ impl Node {
             }),
             Ok(Some(_)) => None,
         };
-        match held.filter(|_| self.engine.state().needs(part.file)) {
-            Some(held) => {
-                let replication = self.replication.as_mut().expect(PAIRED);
-                replication.repairs.held.push_back(held);
-            }
-            None => self
-                .scrub
-                .schedule_next(now.monotonic, verified.ok().flatten()),
+        match held.filter(|_| state.needs(part.file)) {
+            Some(held) => self.held.push_back(held),
+            None => scrub.schedule_next(now, verified.ok().flatten()),
         }
     }
 
     /// The disk has read a damaged part again.
-    pub(crate) fn part_read_again(&mut self, part: Part, answer: Completion) {
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let mut held = replication.repairs.held.iter_mut();
+    pub fn part_read_again(&mut self, part: Part, answer: Completion) {
+        let mut held = self.held.iter_mut();
         if verify(&part, &answer).is_ok()
             && let Some(held) =
                 held.find(|it| it.part == part && it.damage.is_some() && it.answer.is_some())
@@ -147,16 +155,17 @@ impl Node {
     }
 
     /// The peer has sent its copy of a part; no bytes if it has none.
-    pub(crate) fn on_peer_copy(
+    pub fn on_peer_copy(
         &mut self,
-        now: Now,
+        now: Instant,
         (file, offset): (File, u64),
         bytes: Bytes,
+        state: &State,
+        scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
-        let has_file = self.has_file(file);
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let mut all = replication.repairs.held.iter_mut();
+        let is_in_use = has_file(state, file);
+        let mut all = self.held.iter_mut();
         let held =
             all.find(|it| (it.part.file, it.part.offset) == (file, offset) && it.asked.is_some());
         // Not requested, or no longer waited for.
@@ -172,7 +181,7 @@ impl Node {
         };
         let name = file.name();
         match &verified {
-            _ if !has_file => {}
+            _ if !is_in_use => {}
             Ok(_) => {
                 effects.disk.push(file.patch(offset, bytes.clone()));
                 Integrity::FileRepaired { file: name, what }.log(effects);
@@ -187,61 +196,91 @@ impl Node {
             Some(answer) if verified.is_ok() => *answer = file.was_read(offset, bytes),
             // The engine gets the damaged read, and reports its messages as lost.
             Some(_) => {}
-            None => self
-                .scrub
-                .schedule_next(now.monotonic, verified.ok().flatten()),
+            None => scrub.schedule_next(now, verified.ok().flatten()),
         }
     }
 
-    /// The end of a turn: asks the peer for what is damaged, and gives the engine what waits no longer.
-    pub(crate) fn advance_repairs(&mut self, now: Now, effects: &mut Effects) {
-        let Some(replication) = self
-            .replication
-            .as_mut()
-            .filter(|it| !it.repairs.held.is_empty())
-        else {
-            return;
-        };
-        let partner = replication.pair.partner();
-        let peer = partner.filter(|link| replication.pair.level_of(*link) >= Level::REPAIR);
-        let retries = replication
-            .repairs
-            .retry_at
-            .take_if(|at| *at <= now.monotonic)
-            .is_some();
-        let abandoned = replication.repairs.abandoned;
-        let mut waiting: VecDeque<Held> = VecDeque::new();
-        for mut held in std::mem::take(&mut replication.repairs.held) {
-            match peer {
+    /// Begins the round at the end of a turn, if any read is held. `peer` is the link to a peer that can send copies.
+    pub fn begin_round(
+        &mut self,
+        now: Instant,
+        peer: impl FnOnce() -> Option<LinkId>,
+    ) -> Option<Round> {
+        (!self.held.is_empty()).then(|| Round {
+            now,
+            peer: peer(),
+            retries: self.retry_at.take_if(|at| *at <= now).is_some(),
+            abandoned: self.abandoned,
+            unseen: std::mem::take(&mut self.held),
+            waiting: VecDeque::new(),
+        })
+    }
+
+    /// Takes back the reads that still wait.
+    pub fn end_round(&mut self, round: Round) {
+        assert!(
+            self.held.is_empty() && round.unseen.is_empty(),
+            "a round sees every held read, and none is added meanwhile"
+        );
+        let retry_at = self.retry_at.unwrap_or(round.now.after(RETRY));
+        self.retry_at = (round.peer.is_none() && !round.waiting.is_empty()).then_some(retry_at);
+        self.held = round.waiting;
+    }
+}
+
+/// One pass over the held reads. It yields the engine's answers one at a time, because each may change which files are
+/// in use.
+#[derive(Debug)]
+pub(crate) struct Round {
+    now: Instant,
+    peer: Option<LinkId>,
+    /// It is time to read damaged parts again.
+    retries: bool,
+    abandoned: bool,
+    unseen: VecDeque<Held>,
+    waiting: VecDeque<Held>,
+}
+
+impl Round {
+    /// Asks the peer for what is damaged, up to the next answer that waits no longer.
+    pub fn next_answer(
+        &mut self,
+        identity: &NodeState,
+        state: &State,
+        reads: &mut Reads,
+        scrub: &mut Scrub,
+        effects: &mut Effects,
+    ) -> Option<Completion> {
+        while let Some(mut held) = self.unseen.pop_front() {
+            match self.peer {
                 _ if held.damage.is_none() => {}
                 Some(link) => ask(&mut held, link, effects),
-                None => self.do_without_peer(now, &mut held, (retries, abandoned), effects),
+                None => self.do_without_peer(&mut held, identity, state, reads, scrub, effects),
             }
-            let is_behind =
-                held.answer.is_some() && waiting.iter().any(|it| it.part.file == held.part.file);
+            let is_behind = held.answer.is_some()
+                && self.waiting.iter().any(|it| it.part.file == held.part.file);
             if held.damage.is_some() || is_behind {
-                waiting.push_back(held);
-            } else if let Some(answer) = held.answer {
-                self.file_answered(now, answer, effects);
+                self.waiting.push_back(held);
+            } else if held.answer.is_some() {
+                return held.answer;
             }
         }
-        let repairs = &mut self.replication.as_mut().expect(PAIRED).repairs;
-        let retry_at = repairs.retry_at.unwrap_or(now.monotonic.after(RETRY));
-        repairs.retry_at = (peer.is_none() && !waiting.is_empty()).then_some(retry_at);
-        repairs.held = waiting;
+        None
     }
 
     /// The engine's read waits for the peer if that may have the file. The scrub tries again in its next pass.
     fn do_without_peer(
-        &mut self,
-        now: Now,
+        &self,
         held: &mut Held,
-        (retries, abandoned): (bool, bool),
+        identity: &NodeState,
+        state: &State,
+        reads: &mut Reads,
+        scrub: &mut Scrub,
         effects: &mut Effects,
     ) {
         held.asked = None;
         let file = held.part.file;
-        let may_have = !abandoned && self.peer_may_have(file);
+        let may_have = !self.abandoned && peer_may_have(identity, file);
         if let Some(what) = held.damage.clone()
             && (may_have || held.answer.is_none())
             && !held.is_in_doubt
@@ -255,40 +294,38 @@ impl Node {
         }
         if held.answer.is_none() {
             held.damage = None;
-            self.scrub.schedule_next(now.monotonic, None);
-        } else if !may_have || !self.has_file(file) {
+            scrub.schedule_next(self.now, None);
+        } else if !may_have || !has_file(state, file) {
             held.damage = None;
-        } else if retries {
-            self.read_part(held.part, Reader::Retry, effects);
+        } else if self.retries {
+            reads.read_part(held.part, Reader::Retry, effects);
         }
     }
+}
 
-    /// Whether the file was begun before the last epoch that both brokers shared had ended.
-    fn peer_may_have(&self, file: File) -> bool {
-        let state = self.identity.as_ref().expect(IDENTIFIED);
-        let id = match file {
-            File::Page(page) => page.0,
-            File::Body(body) => body.0,
-        };
-        let shared = state
+/// Whether the file was begun before the last epoch that both brokers shared had ended.
+fn peer_may_have(state: &NodeState, file: File) -> bool {
+    let id = match file {
+        File::Page(page) => page.0,
+        File::Body(body) => body.0,
+    };
+    let shared = state
+        .history
+        .iter()
+        .rposition(|it| it.in_sync != [state.broker_id]);
+    shared.is_some_and(|at| {
+        state
             .history
-            .iter()
-            .rposition(|it| it.in_sync != [state.broker_id]);
-        shared.is_some_and(|at| {
-            state
-                .history
-                .get(at + 1)
-                .is_none_or(|next| id <= next.highest_id)
-        })
-    }
+            .get(at + 1)
+            .is_none_or(|next| id <= next.highest_id)
+    })
+}
 
-    /// Whether the file is in use. One that is not may be deleted at any time, and must not be written.
-    fn has_file(&self, file: File) -> bool {
-        let state = self.engine.state();
-        match file {
-            File::Page(page) => state.pages.get(page).is_some(),
-            File::Body(_) => state.needs(file),
-        }
+/// Whether the file is in use. One that is not may be deleted at any time, and must not be written.
+fn has_file(state: &State, file: File) -> bool {
+    match file {
+        File::Page(page) => state.pages.get(page).is_some(),
+        File::Body(_) => state.needs(file),
     }
 }
 

@@ -5,18 +5,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_engine::state::State;
 use hind_engine::storage::file::File;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::Segment;
-use hind_engine::storage::{Damage, SegmentCheck};
-use hind_model::time::{Instant, Now};
+use hind_engine::storage::{Damage, SegmentCheck, Storage};
+use hind_model::time::Instant;
 
 use super::Integrity;
-use crate::activation::stage::Stage;
 use crate::effect::Effects;
-use crate::node::Node;
-use crate::pair::{Pair, Role};
-use crate::replication::Reader;
+use crate::reads::{Reader, Reads};
 
 /// The pause after each read of at most 256 KiB: about 8 MiB/s.
 const STEP: Duration = Duration::from_millis(30);
@@ -28,7 +26,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(3600);
 #[derive(Debug, Default)]
 pub(crate) struct Scrub {
     /// When the next read is due; `None` while one is under way.
-    pub due: Option<Instant>,
+    due: Option<Instant>,
     /// The pause before the current pass; zero before the first.
     pause: Duration,
     /// The files that the pass has yet to begin; `None` between passes.
@@ -74,108 +72,92 @@ impl Scrub {
     pub fn is_awaited(&self) -> bool {
         self.is_awaited
     }
-}
 
-impl Node {
-    /// The end of a turn.
-    pub(crate) fn scrub_if_due(&mut self, now: Instant, effects: &mut Effects) {
-        if self.scrub.is_rewriting && !self.storage.is_rewriting() {
-            self.scrub.is_rewriting = false;
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due
+    }
+
+    /// The end of a turn. Only a broker of a pair has `reads`.
+    pub fn advance(
+        &mut self,
+        now: Instant,
+        may_scrub: bool,
+        storage: &Storage,
+        state: &State,
+        reads: Option<&mut Reads>,
+        effects: &mut Effects,
+    ) {
+        if self.is_rewriting && !storage.is_rewriting() {
+            self.is_rewriting = false;
             Integrity::JournalRewritten.log(effects);
         }
-        if self.scrub.pause.is_zero() && self.may_scrub() {
-            self.scrub.pause = PAUSE_FIRST;
-            self.scrub.due = Some(if self.scrub.is_awaited {
+        if self.pause.is_zero() && may_scrub {
+            self.pause = PAUSE_FIRST;
+            self.due = Some(if self.is_awaited {
                 now
             } else {
                 now.after(PAUSE_FIRST)
             });
         }
-        if self.scrub.due.is_none_or(|due| due > now) {
+        if self.due.is_none_or(|due| due > now) {
             return;
         }
-        if !self.may_scrub() {
+        if !may_scrub {
             // It begins again, with the shortest pause, when this broker serves or is in sync.
-            self.scrub = Scrub {
-                is_rewriting: self.scrub.is_rewriting,
-                ..Scrub::default()
+            *self = Self {
+                is_rewriting: self.is_rewriting,
+                ..Self::default()
             };
             return;
         }
-        self.scrub.due = None;
-        if let Some(part) = self.next_part() {
-            return self.read_part(part, Reader::Scrub, effects);
+        self.due = None;
+        if let Some(reads) = reads
+            && let Some(part) = self.next_part(state)
+        {
+            return reads.read_part(part, Reader::Scrub, effects);
         }
-        let scrub = &mut self.scrub;
-        scrub.is_awaited = false;
-        let check = scrub
-            .check
-            .take()
-            .filter(|it| self.storage.holds(it.segment()));
-        scrub.check = check.or_else(|| self.storage.check_after(scrub.segment));
-        match &scrub.check {
+        self.is_awaited = false;
+        let check = self.check.take().filter(|it| storage.holds(it.segment()));
+        self.check = check.or_else(|| storage.check_after(self.segment));
+        match &self.check {
             Some(check) => {
-                scrub.segment = check.segment();
+                self.segment = check.segment();
                 effects.disk.push(check.request());
             }
-            None => scrub.end_pass(now),
+            None => self.end_pass(now),
         }
     }
 
-    /// A replica that is catching up lacks files, and has nothing to repair with.
-    fn may_scrub(&self) -> bool {
-        let is_in_sync = matches!(self.role(), Some(Role::Replica { counted: true }));
-        self.is_running() && (matches!(self.activation, Stage::Serving) || is_in_sync)
-    }
-
-    fn next_part(&mut self) -> Option<Part> {
-        let state = self.engine.state();
-        let files = self
-            .scrub
-            .files
-            .get_or_insert_with(|| match self.replication {
-                Some(_) => state.files(),
-                None => BTreeSet::new(),
-            });
-        let part = self.scrub.part.take().filter(|it| state.needs(it.file));
+    fn next_part(&mut self, state: &State) -> Option<Part> {
+        let files = self.files.get_or_insert_with(|| state.files());
+        let part = self.part.take().filter(|it| state.needs(it.file));
         part.or_else(|| {
             let file = std::iter::from_fn(|| files.pop_first()).find(|it| state.needs(*it))?;
             Some(Part::first(file, state.file_size(file)))
         })
     }
 
-    /// The disk has read a part of a segment.
-    pub(crate) fn segment_scrubbed(
+    /// The disk has read a part of a segment. Returns the damage in it, if any.
+    #[must_use]
+    pub fn on_segment_part(
         &mut self,
-        now: Now,
+        now: Instant,
         part: &Result<Bytes, String>,
-        effects: &mut Effects,
-    ) {
-        let check = self.scrub.check.take();
+    ) -> Option<Damage> {
+        let check = self.check.take();
         let mut check = check.expect("the scrub has one read in flight at a time");
-        self.scrub.due = Some(now.monotonic.after(STEP));
+        self.due = Some(now.after(STEP));
         match check.verify(part.as_deref().map_err(String::as_str)) {
             Ok(true) => {}
-            Ok(false) => self.scrub.check = Some(check),
-            Err(damage) if self.may_scrub() && self.storage.holds(damage.segment) => {
-                self.on_journal_damage(now, &damage, effects);
-            }
-            // The segment has been released, or the journal is being given up anyway.
-            Err(_) => {}
+            Ok(false) => self.check = Some(check),
+            Err(damage) => return Some(damage),
         }
+        None
     }
 
-    /// A file of the running journal is damaged. Everything live is in memory, so the broker that serves writes it again;
-    /// a replica, which may write only what the active broker has written, copies that broker's journal.
-    pub(crate) fn on_journal_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
-        let is_active = self.activation.serves();
-        let what = damage.to_string();
-        Integrity::JournalRot { what, is_active }.log(effects);
-        if is_active {
-            self.scrub.is_rewriting = true;
-            self.storage.rewrite_through(damage.segment);
-        } else {
-            self.decide(now, effects, Pair::discard_journal);
-        }
+    /// Has the broker that serves write a damaged segment again. Everything live is in memory.
+    pub fn rewrite(&mut self, segment: Segment, storage: &mut Storage) {
+        self.is_rewriting = true;
+        storage.rewrite_through(segment);
     }
 }

@@ -5,24 +5,15 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use hind_engine::merge::Consumed;
-use hind_engine::notice::Notice;
 use hind_engine::storage::file::File;
 use hind_engine::storage::record::Record;
-use hind_engine::storage::request::{
-    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request, Segment,
-};
-use hind_engine::storage::{
-    Damage, Level, Liveness, Manifest, ManifestError, Position, Salvage, Salvaged, Storage,
-};
-use hind_model::id::{PageId, QueueId};
-use hind_model::time::Now;
+use hind_engine::storage::request::Segment;
+use hind_engine::storage::{Damage, Level, Manifest, ManifestError, Position, Salvaged};
+use hind_model::id::QueueId;
 
 use super::{Checkpoint, Integrity};
-use crate::activation::stage::Stage;
 use crate::effect::Effects;
-use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, StateError, stated_level};
-use crate::node::{IDENTIFIED, Node};
-use crate::replication::PAIRED;
+use crate::identity::{BrokerId, HistoryEntry, NodeState, StateError, stated_level};
 
 const RECOVER: &str = "The broker does not start, and has changed nothing. Restore the file, or run `artemis data \
                        recover` to keep every intact message.";
@@ -33,20 +24,68 @@ const UPGRADE: &str =
 #[derive(Debug, Default)]
 pub(crate) struct Startup {
     /// The content of `node.state`, until the segments are listed.
-    pub state: Option<Bytes>,
+    state: Option<Bytes>,
     /// The content of `journal.manifest`, likewise.
-    pub manifest: Option<Bytes>,
-    pub segments: Vec<Segment>,
+    manifest: Option<Bytes>,
+    segments: Vec<Segment>,
     /// There was no `node.state`: the history is rebuilt from the journal.
-    pub lacks_state: bool,
+    lacks_state: bool,
     /// The acknowledgements of a damaged journal, with their positions.
-    pub consumed: Vec<(Position, Consumed)>,
+    consumed: Vec<(Position, Consumed)>,
     removed: BTreeSet<QueueId>,
     /// Set if the engine holds only the intact part of a damaged journal. Such a broker never serves.
-    pub salvaged: Option<Salvaged>,
+    salvaged: Option<Salvaged>,
 }
 
 impl Startup {
+    pub fn state_read(&mut self, state: Option<Bytes>) {
+        self.state = state;
+    }
+
+    pub fn manifest_read(&mut self, manifest: Option<Bytes>) {
+        self.manifest = manifest;
+    }
+
+    pub fn segments(&self) -> &[Segment] {
+        &self.segments
+    }
+
+    /// Whether the history has to be rebuilt from the journal.
+    pub fn lacks_state(&self) -> bool {
+        self.lacks_state
+    }
+
+    /// Whether the engine holds only the intact part of a damaged journal.
+    pub fn is_salvaged(&self) -> bool {
+        self.salvaged.is_some()
+    }
+
+    /// The last position of a salvaged journal.
+    pub fn salvaged_end(&self) -> Option<Position> {
+        self.salvaged.as_ref().map(|it| it.last)
+    }
+
+    /// The acknowledgements after this position in a salvaged journal.
+    pub fn consumed_after(&self, after: Position) -> impl Iterator<Item = Consumed> {
+        let of_tail = self.consumed.iter().filter(move |(at, _)| *at > after);
+        of_tail.map(|(_, consumed)| *consumed)
+    }
+
+    /// Notes an intact record of a damaged journal.
+    pub fn note_salvaged(&mut self, position: Position, record: &Record) {
+        self.consumed
+            .extend(Consumed::of(record).map(|it| (position, it)));
+        if let Record::QueueRemoved(id) = record {
+            self.removed.insert(*id);
+        }
+    }
+
+    /// The damaged journal has been read. Returns the queues that it removes.
+    pub fn end_salvage(&mut self, salvaged: Salvaged) -> &BTreeSet<QueueId> {
+        self.salvaged = Some(salvaged);
+        &self.removed
+    }
+
     /// Follows the history of a journal whose `node.state` is lost.
     pub fn note_epoch(
         history: &mut Vec<HistoryEntry>,
@@ -73,15 +112,16 @@ impl Startup {
     ///
     /// # Errors
     /// Why the broker does not start.
-    pub(crate) fn choose_state(
+    pub fn choose_state(
         &mut self,
-        checkpoint: &mut Checkpoint,
+        segments: &[Segment],
         is_paired: bool,
         effects: &mut Effects,
-    ) -> Result<Option<NodeState>, String> {
+    ) -> Result<(Option<NodeState>, Checkpoint), String> {
+        self.segments = segments.to_vec();
         let file = self.manifest.take().unwrap_or_default();
         let state = self.state.take();
-        checkpoint.level = stated_level(&file, state.as_deref().unwrap_or_default());
+        let level = stated_level(&file, state.as_deref().unwrap_or_default());
         let state = state.map(|it| NodeState::decode(&it));
         let manifest = match Manifest::decode(&file) {
             Err(ManifestError::Newer(level)) => {
@@ -120,154 +160,55 @@ impl Startup {
             (Some(Ok(state)), _) => (Some(state), None),
         };
         if manifest.is_none() && !self.segments.is_empty() {
-            Integrity::ManifestCreated(checkpoint.level).log(effects);
+            Integrity::ManifestCreated(level).log(effects);
         }
-        checkpoint.written = manifest.unwrap_or_default();
-        Ok(state)
-    }
-}
-
-impl Node {
-    /// The broker does not start.
-    pub(crate) fn refuse(&mut self, why: String, effects: &mut Effects) {
-        effects.notices.push(Notice::Damaged(why));
-        self.end(false, effects);
+        self.lacks_state = state.is_none();
+        Ok((state, Checkpoint::new(manifest.unwrap_or_default(), level)))
     }
 
-    /// A page holds an intact entry of an unknown form. Pages are read only when their messages are due.
-    pub(crate) fn refuse_page(&mut self, now: Now, page: PageId, effects: &mut Effects) {
-        let name = File::Page(page).name();
-        let why = format!(
-            "{name} holds a message written by a newer version of Hind. The broker stops; run the version that wrote the data."
-        );
-        effects.notices.push(Notice::StorageFailed(why));
-        self.fail_storage(now, effects);
-    }
-
-    /// Recovery has found damage. A broker of a pair reads the journal again for whatever is intact; any other stops.
-    pub(crate) fn found_damage(&mut self, damage: &Damage, effects: &mut Effects) {
+    /// Recovery has found damage. A broker of a pair goes on to salvage whatever is intact.
+    ///
+    /// # Errors
+    /// Why any other broker does not start.
+    pub fn judge_damage(
+        &self,
+        damage: &Damage,
+        is_paired: bool,
+        effects: &mut Effects,
+    ) -> Result<(), String> {
         if damage.is_newer {
-            return self.refuse(format!("{damage}. {UPGRADE}"), effects);
+            return Err(format!("{damage}. {UPGRADE}"));
         }
         let mut what = damage.to_string();
         let next = Segment(damage.segment.0 + 1);
-        let segments = &self.startup.segments;
         if damage.position > Position(0)
-            && !segments.contains(&next)
-            && segments.last() > Some(&next)
+            && !self.segments.contains(&next)
+            && self.segments.last() > Some(&next)
         {
             what = format!("{what}; the next file, {}, is missing", next.file_name());
         }
-        if self.replication.is_none() {
-            return self.refuse(format!("{what}. {RECOVER}"), effects);
+        if !is_paired {
+            return Err(format!("{what}. {RECOVER}"));
         }
         Integrity::AwaitsRepair(what).log(effects);
-        self.engine = Self::new_engine(&self.settings, self.seed);
-        self.storage = Storage::new(self.settings.journal.clone());
-        let salvage = Salvage::new(self.startup.segments.clone(), self.checkpoint.written);
-        self.continue_salvage(Box::new(salvage), None, effects);
+        Ok(())
     }
 
-    /// Takes the segment that was read, if any; reads the next one, or ends the salvage.
-    pub(crate) fn continue_salvage(
-        &mut self,
-        mut salvage: Box<Salvage>,
-        read: Option<(Segment, &[u8])>,
-        effects: &mut Effects,
-    ) {
-        let Self {
-            engine, startup, ..
-        } = self;
-        let mut unused = Liveness::default();
-        let mut apply = |position, record: Record| {
-            startup
-                .consumed
-                .extend(Consumed::of(&record).map(|it| (position, it)));
-            if let Record::QueueRemoved(id) = record {
-                startup.removed.insert(id);
-            }
-            engine.replay(&record, &mut unused);
-        };
-        if let Some((segment, bytes)) = read
-            && let Err(damage) = salvage.segment(segment, bytes, &mut apply)
-        {
-            return self.found_damage(&damage, effects);
-        }
-        if let Some(next) = salvage.next_segment() {
-            effects.disk.push(Request::ReadSegment(next));
-            self.activation = Stage::Salvaging(salvage);
-            return;
-        }
-        let salvaged = salvage.finish(&mut apply);
-        self.engine.salvaged(&self.startup.removed);
-        self.storage
-            .record_peer_synced(self.checkpoint.written.peer_synced);
-        // Only in memory: if the operator restores the file, the broker starts as it was.
-        self.identity.as_mut().expect(IDENTIFIED).mark = Mark::Out;
-        let end = salvaged.last.max(self.checkpoint.written.synced);
-        let pair = &mut self.replication.as_mut().expect(PAIRED).pair;
-        pair.hold_damaged(end, salvaged.lost_up_to());
-        self.startup.salvaged = Some(salvaged);
-        self.sync_recovered(effects);
-    }
-
-    /// The journal is intact. A broker without a peer also makes sure that its pages and large bodies exist: serving
-    /// without them would acknowledge their messages as lost, although their volume may only be unmounted.
-    pub(crate) fn check_files(&mut self, effects: &mut Effects) {
-        let mut missing = BTreeSet::new();
-        if self.replication.is_none() {
-            self.engine.replayed(self.storage.live());
-            missing = self.engine.state().files();
-        }
-        if missing.is_empty() {
-            return self.sync_recovered(effects);
-        }
-        self.activation = Stage::CheckingFiles { missing, lists: 0 };
-        let lists = [
-            Request::Page(PageRequest::List),
-            Request::Large(LargeRequest::List),
-        ];
-        effects.disk.extend(lists);
-    }
-
-    /// The disk has listed the pages or the large bodies.
-    pub(crate) fn files_listed(&mut self, completion: Completion, effects: &mut Effects) {
-        let Stage::CheckingFiles { missing, lists } = &mut self.activation else {
-            // The node has stopped serving, or has ended.
-            return;
-        };
-        let found: Vec<File> = match completion {
-            Completion::Page(PageCompletion::Pages(pages)) => {
-                pages.into_iter().map(File::Page).collect()
-            }
-            Completion::Large(LargeCompletion::Files(bodies)) => {
-                bodies.into_iter().map(File::Body).collect()
-            }
-            _ => unreachable!("a starting node only lists pages and large bodies"),
-        };
-        for file in &found {
-            missing.remove(file);
-        }
-        *lists += 1;
-        if *lists < 2 {
-            return;
-        }
+    /// Judges the pages and large bodies that the journal refers to, and that the disk lacks.
+    ///
+    /// # Errors
+    /// Why the broker does not start, if there is one.
+    pub fn judge_missing(missing: &BTreeSet<File>) -> Result<(), String> {
         let Some(first) = missing.first() else {
-            return self.sync_recovered(effects);
+            return Ok(());
         };
         let directory = match first {
             File::Page(_) => "paging",
             File::Body(_) => "large-messages",
         };
         let (name, count) = (first.name(), missing.len());
-        let why = format!(
+        Err(format!(
             "{name} is missing from the {directory} directory (missing files: {count}). {RECOVER}"
-        );
-        self.refuse(why, effects);
-    }
-
-    fn sync_recovered(&mut self, effects: &mut Effects) {
-        self.activation = Stage::Syncing;
-        effects.disk.push(Request::SyncAll);
+        ))
     }
 }

@@ -14,9 +14,9 @@ use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
 use hind_model::topology::{Member, Topology};
 
-use super::event::ClusterEvent;
 use super::plan::Plan;
 use crate::effect::{Effects, HostCommand};
+use crate::event::ClusterEvent;
 
 /// The most addresses that links are kept to.
 const LINKS_MAX: usize = 1_000;

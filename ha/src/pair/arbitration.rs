@@ -12,8 +12,8 @@ use hind_model::time::Instant;
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Progress, Role, send};
 use crate::arbiter::{Answer, Question, Register};
+use crate::event::Integrity;
 use crate::identity::{BrokerId, Mark};
-use crate::integrity::Integrity;
 use crate::lease::GRANTED;
 use crate::peer::{Message, PeerRole, Rank};
 

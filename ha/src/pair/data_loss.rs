@@ -9,8 +9,8 @@ use hind_engine::storage::{Level, PeerSynced, Position};
 use super::handshake::OTHER_NODE_ID;
 use super::order::{Order, View};
 use super::{AfterWrite, HaEvent, Pair, Role, send};
+use crate::event::Integrity;
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
-use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Message, PeerRole};
 
 /// What is known of this broker's damaged journal. To its peer and the arbiter, the broker appears empty.

@@ -5,7 +5,7 @@ use hind_engine::storage::Level;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Progress, Role};
-use crate::integrity::Integrity;
+use crate::event::Integrity;
 use crate::peer::LinkId;
 
 impl Pair {

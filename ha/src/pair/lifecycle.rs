@@ -4,8 +4,8 @@
 use super::order::{Order, View};
 use super::peer_lookup::take_node_id;
 use super::{AfterHandOver, HaEvent, Pair, Progress, Role, send};
+use crate::event::Integrity;
 use crate::identity::Mark;
-use crate::integrity::Integrity;
 use crate::peer::Message;
 
 impl Pair {

@@ -20,7 +20,6 @@
 mod active;
 mod arbitration;
 mod data_loss;
-mod event;
 mod handshake;
 mod heartbeat;
 mod invariants;
@@ -43,6 +42,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hind_engine::storage::{Branch, Level, PeerSynced, Position};
 use hind_model::time::Instant;
 
+pub use crate::event::{CheckEvent, HaEvent};
 use crate::identity::VoterSet;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
@@ -50,11 +50,9 @@ use crate::quorum::Candidates;
 pub use active::{Active, Progress};
 use arbitration::Arbitration;
 use data_loss::Damage;
-pub use event::HaEvent;
 use heartbeat::Heartbeats;
 pub use hind_model::ha::PairSettings;
 use network_check::Check;
-pub use network_check::CheckEvent;
 pub use order::{Order, View};
 use probe::Probe;
 pub use role::{AfterHandOver, Role};

@@ -12,26 +12,12 @@ use hind_model::time::Instant;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Peer, Progress, Role, send};
+use crate::event::CheckEvent;
 use crate::peer::{LinkId, Message, PeerRequest};
 
 /// How long a broker waits for its peer to reconnect before it acts on a passed check. Without this, a connection reset
 /// or a broker that resumes after a pause would cause a split brain.
 const RECONNECT: Duration = Duration::from_millis(1_500);
-
-/// A log event of failover by network check.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CheckEvent {
-    /// The pair is in sync, and both brokers check the network.
-    Agreed,
-    /// The pair is in sync, but the peer does not check the network, so `safe` applies.
-    NotAgreed,
-    /// The check after the loss of the peer has passed.
-    Passed,
-    /// The active broker's check has failed: it stops serving.
-    ActiveFailed,
-    /// The replica's check has failed: it does not take over.
-    ReplicaFailed,
-}
 
 /// The check that follows the loss of the peer.
 ///

@@ -7,8 +7,8 @@ use hind_engine::storage::{Branch, Position};
 
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
+use crate::event::Integrity;
 use crate::identity::{HistoryEntry, Mark, Promise, TailState, common_end};
-use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Loss, Message, Rank};
 use crate::policy::MergePolicy;
 

@@ -10,8 +10,8 @@ use hind_model::time::Instant;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
+use crate::event::Integrity;
 use crate::identity::{Mark, NodeId};
-use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Message, PeerRequest};
 
 /// How long a primary without a node id waits for a peer whose address does not refuse connections. A backup dials at

@@ -5,13 +5,10 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_engine::storage::request::{Batch, Request, Segment};
-use hind_engine::storage::{Content, Damage, Position};
-use hind_model::time::Now;
+use hind_engine::storage::{Content, Damage, Position, Storage};
 
-use super::PAIRED;
 use crate::effect::Effects;
-use crate::node::Node;
-use crate::peer::{FileMessage, Message, PeerRequest};
+use crate::peer::{FileMessage, LinkId, Message};
 
 /// The limit on segments that are in flight to a replica that catches up.
 const SEGMENTS_AHEAD: usize = 2;
@@ -20,7 +17,7 @@ const BEHIND: usize = 32 * 1024 * 1024;
 
 /// The state of the record stream to the replica.
 #[derive(Debug)]
-pub(crate) struct Feed {
+pub(super) struct Feed {
     /// The first record that has not been sent.
     next: Position,
     /// The segments to read, up to `until`.
@@ -56,6 +53,34 @@ enum Phase {
 }
 
 impl Feed {
+    /// Begins to feed a replica that has everything up to `from`.
+    pub fn begin(
+        from: Position,
+        storage: &mut Storage,
+        partner: Option<LinkId>,
+        effects: &mut Effects,
+    ) -> Self {
+        let next = match storage.segments_from(from.next()) {
+            Some(_) => from.next(),
+            // The log begins later, which is a complete state.
+            None => storage.oldest(),
+        };
+        storage.keep_from(Some(next));
+        effects.send_to_peer(partner, Message::JoinAt { first: next });
+        Self {
+            next,
+            segments: VecDeque::new(),
+            until: from,
+            asked: false,
+            ahead: VecDeque::new(),
+            phase: Phase::Files,
+            arrived: Position(0),
+            under_way: VecDeque::new(),
+            under_way_bytes: 0,
+            files: (0, 0),
+        }
+    }
+
     /// The replica has synced everything up to `position`.
     pub fn arrived(&mut self, position: Position) {
         self.arrived = position;
@@ -84,202 +109,140 @@ impl Feed {
         }
         mirrors
     }
-}
-
-impl Node {
-    /// A replica has everything up to `from`. If it is too far behind it will give up its files, so this broker first
-    /// makes sure that it needs none of them.
-    pub(super) fn feed_from(&mut self, from: Position, effects: &mut Effects) {
-        let is_too_old = from > Position(0) && self.storage.segments_from(from.next()).is_none();
-        let files = is_too_old.then(|| self.engine.state().files());
-        if let Some(files) = files.filter(|files| !files.is_empty()) {
-            self.scrub.verify_now(files);
-        }
-        self.end_feed();
-        self.replication.as_mut().expect(PAIRED).feed_waits = Some(from);
-        self.begin_feed_if_ready(effects);
-    }
-
-    fn begin_feed_if_ready(&mut self, effects: &mut Effects) {
-        let is_ready = !self.storage.is_rewriting() && !self.scrub.is_awaited();
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let Some(from) = replication.feed_waits.take_if(|_| is_ready) else {
-            return;
-        };
-        let next = match self.storage.segments_from(from.next()) {
-            Some(_) => from.next(),
-            // The log begins later, which is a complete state.
-            None => self.storage.oldest(),
-        };
-        self.storage.keep_from(Some(next));
-        self.send_to_peer(Message::JoinAt { first: next }, effects);
-        let replication = self.replication.as_mut().expect(PAIRED);
-        replication.reads.forget_peer();
-        replication.feed = Some(Feed {
-            next,
-            segments: VecDeque::new(),
-            until: from,
-            asked: false,
-            ahead: VecDeque::new(),
-            phase: Phase::Files,
-            arrived: Position(0),
-            under_way: VecDeque::new(),
-            under_way_bytes: 0,
-            files: (0, 0),
-        });
-    }
-
-    pub(super) fn end_feed(&mut self) {
-        self.storage.keep_from(None);
-        let replication = self.replication.as_mut().expect(PAIRED);
-        replication.feed = None;
-        replication.feed_waits = None;
-    }
-
-    pub(super) fn send_to_peer(&self, message: Message, effects: &mut Effects) {
-        // The link can be lost before an order is carried out. Everything is sent again over the next link.
-        if let Some(link) = self.replication.as_ref().expect(PAIRED).pair.partner() {
-            effects.peers.push(PeerRequest::Say(link, message));
-        }
-    }
 
     /// Sends a turn's batch to the replica.
-    pub(crate) fn ship(&mut self, batch: &Batch, effects: &mut Effects) {
-        let Some(feed) = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.feed.as_mut())
-        else {
-            return;
-        };
-        match &mut feed.phase {
+    pub fn ship(&mut self, batch: &Batch, partner: Option<LinkId>, effects: &mut Effects) {
+        match &mut self.phase {
             Phase::Files => {}
             Phase::Last { behind, .. } => behind.push(batch.stream()),
             Phase::Live => {
                 let pieces = batch.stream();
                 let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
-                let last = feed.under_way.back();
+                let last = self.under_way.back();
                 assert!(
                     last.is_none_or(|(end, _)| *end <= batch.end),
                     "batches reach the replica in the order of their positions"
                 );
-                feed.under_way.push_back((batch.end, bytes));
-                feed.under_way_bytes += bytes;
-                self.send_to_peer(Message::Records(pieces), effects);
+                self.under_way.push_back((batch.end, bytes));
+                self.under_way_bytes += bytes;
+                effects.send_to_peer(partner, Message::Records(pieces));
             }
         }
     }
 
-    /// The end of a turn: reads the next segment if the replica has stored enough, or makes the feed live.
-    pub(crate) fn advance_feed(&mut self, now: Now, effects: &mut Effects) {
-        self.begin_feed_if_ready(effects);
-        let (stored, appended) = (self.storage.stored(), self.storage.appended());
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let replicated = replication.replicated();
-        let Some(feed) = replication.feed.as_mut().filter(|feed| !feed.asked) else {
-            return;
-        };
-        while feed.ahead.front().is_some_and(|end| *end <= replicated) {
-            feed.ahead.pop_front();
+    /// The end of a turn: reads the next segment if the replica has stored enough, or makes the feed live. Returns whether it
+    /// has become live.
+    #[must_use]
+    pub fn advance(
+        &mut self,
+        replicated: Position,
+        storage: &mut Storage,
+        partner: Option<LinkId>,
+        effects: &mut Effects,
+    ) -> bool {
+        if self.asked {
+            return false;
         }
-        if let Phase::Last { behind, .. } = &feed.phase
+        let (stored, appended) = (storage.stored(), storage.appended());
+        while self.ahead.front().is_some_and(|end| *end <= replicated) {
+            self.ahead.pop_front();
+        }
+        if let Phase::Last { behind, .. } = &self.phase
             && behind.iter().flatten().map(Bytes::len).sum::<usize>() > BEHIND
         {
-            feed.phase = Phase::Files;
+            self.phase = Phase::Files;
         }
-        if feed.segments.is_empty() {
-            match &feed.phase {
-                Phase::Live => return,
-                Phase::Last { to, .. } if feed.next > *to => return self.go_live(now, effects),
-                Phase::Last { to, .. } if stored < *to => return,
-                Phase::Last { to, .. } => feed.until = *to,
-                Phase::Files => feed.until = stored,
+        if self.segments.is_empty() {
+            match &self.phase {
+                Phase::Live => return false,
+                Phase::Last { to, .. } if self.next > *to => {
+                    return self.go_live(storage, partner, effects);
+                }
+                Phase::Last { to, .. } if stored < *to => return false,
+                Phase::Last { to, .. } => self.until = *to,
+                Phase::Files => self.until = stored,
             }
-            let segments = self.storage.segments_from(feed.next).unwrap_or_default();
+            let segments = storage.segments_from(self.next).unwrap_or_default();
             // Little is left. Buffering new batches from now on lets the catch-up end.
-            if segments.len() <= 1 && matches!(feed.phase, Phase::Files) {
-                feed.phase = Phase::Last {
+            if segments.len() <= 1 && matches!(self.phase, Phase::Files) {
+                self.phase = Phase::Last {
                     to: appended,
                     behind: Vec::new(),
                 };
-                if feed.next > appended {
-                    return self.go_live(now, effects);
+                if self.next > appended {
+                    return self.go_live(storage, partner, effects);
                 }
             }
-            feed.segments = segments.into();
+            self.segments = segments.into();
         }
-        if feed.ahead.len() < SEGMENTS_AHEAD
-            && let Some(segment) = feed.segments.front()
+        if self.ahead.len() < SEGMENTS_AHEAD
+            && let Some(segment) = self.segments.front()
         {
-            feed.asked = true;
+            self.asked = true;
             effects.disk.push(Request::ReadSegment(*segment));
         }
+        false
     }
 
     /// A segment has been read for the replica.
-    pub(crate) fn feed_segment(
+    ///
+    /// # Errors
+    /// The segment lacks records that it must have.
+    pub fn on_segment(
         &mut self,
-        now: Now,
         segment: Segment,
         content: &Content,
+        storage: &mut Storage,
+        partner: Option<LinkId>,
         effects: &mut Effects,
-    ) {
-        let last_here = self.storage.last_in(segment);
-        let Some(feed) = &mut self.replication.as_mut().expect(PAIRED).feed else {
-            // The replica was lost during the read.
-            return;
-        };
+    ) -> Result<(), Damage> {
+        let last_here = storage.last_in(segment);
         // The read may belong to an earlier feed.
-        if !feed.asked || feed.segments.front() != Some(&segment) {
-            return;
+        if !self.asked || self.segments.front() != Some(&segment) {
+            return Ok(());
         }
-        feed.asked = false;
-        feed.segments.pop_front();
-        let until = feed.until.min(last_here);
-        let pieces = content.stream(feed.next, until);
+        self.asked = false;
+        self.segments.pop_front();
+        let until = self.until.min(last_here);
+        let pieces = content.stream(self.next, until);
         let whole = content.last_whole_up_to(until);
-        feed.ahead.extend(whole.filter(|last| *last >= feed.next));
-        if let Some(last) = content.last_up_to(until).filter(|last| *last >= feed.next) {
-            feed.next = last.next();
+        self.ahead.extend(whole.filter(|last| *last >= self.next));
+        if let Some(last) = content.last_up_to(until).filter(|last| *last >= self.next) {
+            self.next = last.next();
         }
-        let next = feed.next;
+        let next = self.next;
         if next <= until {
-            return self.feed_found_damage(now, &content.damage(segment, next), effects);
+            return Err(content.damage(segment, next));
         }
         // A crash may have left a segment without any record. It is not kept for this feed.
-        while feed
+        while self
             .segments
-            .pop_front_if(|segment| self.storage.last_in(*segment) < next)
+            .pop_front_if(|segment| storage.last_in(*segment) < next)
             .is_some()
         {}
-        self.storage.keep_from(Some(next));
+        storage.keep_from(Some(next));
         for piece in pieces {
-            self.send_to_peer(Message::Records(vec![piece]), effects);
+            effects.send_to_peer(partner, Message::Records(vec![piece]));
         }
-    }
-
-    /// A segment lacks records that it must have. The replica joins again when the journal has been rewritten.
-    fn feed_found_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
-        if let Some(link) = self.replication.as_ref().expect(PAIRED).pair.partner() {
-            self.hang_up(now, link, effects);
-        }
-        self.on_journal_damage(now, damage, effects);
+        Ok(())
     }
 
     /// Switches to live batches once the replica has synced all that was read, so that its fetching delays no client.
-    fn go_live(&mut self, now: Now, effects: &mut Effects) {
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let feed = replication.feed.as_mut();
-        let feed = feed.expect("A3: acknowledgements wait only for a replica that is being fed");
-        if feed.arrived.next() < feed.next {
-            return;
+    fn go_live(
+        &mut self,
+        storage: &mut Storage,
+        partner: Option<LinkId>,
+        effects: &mut Effects,
+    ) -> bool {
+        if self.arrived.next() < self.next {
+            return false;
         }
-        if let Phase::Last { behind, .. } = std::mem::replace(&mut feed.phase, Phase::Live) {
+        if let Phase::Last { behind, .. } = std::mem::replace(&mut self.phase, Phase::Live) {
             for pieces in behind {
-                self.send_to_peer(Message::Records(pieces), effects);
+                effects.send_to_peer(partner, Message::Records(pieces));
             }
         }
-        self.storage.keep_from(None);
-        self.decide(now, effects, crate::pair::Pair::live);
+        storage.keep_from(None);
+        true
     }
 }

@@ -1,65 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Replicates page and large-message files to the backup, and sends it those that it lacks.
 
-use std::collections::VecDeque;
-
+use hind_engine::state::State;
+use hind_engine::storage::Position;
 use hind_engine::storage::file::File;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_model::time::Now;
+use hind_model::time::Instant;
 
-use super::PAIRED;
+use super::Replication;
 use crate::effect::Effects;
-use crate::node::Node;
+use crate::integrity::Scrub;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
-
-/// The reads of pages and large bodies that are in flight, in order, each with its reader.
-#[derive(Debug, Default)]
-pub(crate) struct Reads(VecDeque<(File, Reader)>);
-
-/// The recipient of a read.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Reader {
-    /// The engine, which is given the part only if it is intact or beyond repair.
-    Engine(Part),
-    /// The merge of this broker's tail into the active broker.
-    Merge,
-    Scrub(Part),
-    /// Another attempt at a part that was damaged.
-    Retry(Part),
-    /// The peer, whose copy is damaged.
-    Repair(LinkId),
-    /// The peer, which fetches the file.
-    Peer(LinkId),
-    /// None: the peer has joined again, and would mistake the result for the reply to a new request.
-    Discard,
-}
-
-impl Reads {
-    /// Registers a read that is sent to the disk.
-    pub fn push(&mut self, file: File, reader: Reader) {
-        self.0.push_back((file, reader));
-    }
-
-    /// Removes the oldest read of the file, and returns its reader.
-    fn answered(&mut self, file: File) -> Reader {
-        let at = self.0.iter().position(|(of, _)| *of == file);
-        let read = at.and_then(|at| self.0.remove(at));
-        let (_, reader) = read.expect("each completed read answers a registered request");
-        reader
-    }
-
-    /// The peer has joined again: drops the results of its earlier requests.
-    pub fn forget_peer(&mut self) {
-        for (_, reader) in &mut self.0 {
-            if let Reader::Peer(_) = reader {
-                *reader = Reader::Discard;
-            }
-        }
-    }
-}
+use crate::reads::Reader;
 
 /// What a request does to a file.
 enum FileAccess {
@@ -149,48 +104,48 @@ fn is_delete(request: &Request) -> bool {
     )
 }
 
-impl Node {
+impl Replication {
     /// Submits the engine's disk requests, and mirrors their changes to the replica. A delete waits for the replica.
-    pub(crate) fn ask_disk(&mut self, mut requests: Vec<Request>, effects: &mut Effects) {
-        let stored = self.storage.stored();
-        if let Some(replication) = &mut self.replication
-            && replication.gate_limit().is_some_and(|limit| limit < stored)
-        {
+    pub fn ask_disk(
+        &mut self,
+        mut requests: Vec<Request>,
+        stored: Position,
+        state: &State,
+        effects: &mut Effects,
+    ) {
+        if self.gate_limit().is_some_and(|limit| limit < stored) {
             let deletes = requests.extract_if(.., |request| is_delete(request));
-            replication
-                .deferred_deletes
+            self.deferred_deletes
                 .extend(deletes.map(|request| (stored, request)));
         }
-        self.submit_and_mirror(requests, effects);
+        self.submit_and_mirror(requests, state, effects);
     }
 
-    fn submit_and_mirror(&mut self, requests: Vec<Request>, effects: &mut Effects) {
-        if let Some(replication) = &mut self.replication {
-            let partner = replication.pair.partner();
-            for (file, access) in requests.iter().filter_map(file_access) {
-                let change = match access {
-                    FileAccess::Read(offset, length) => {
-                        let file_size = match file {
-                            File::Page(_) => self.engine.state().file_size(file),
-                            // The engine reads whole chunks, and none beyond the end.
-                            File::Body(_) => Some(offset + u64::from(length)),
-                        };
-                        let part = Part {
-                            file,
-                            offset,
-                            length,
-                            file_size,
-                        };
-                        replication.reads.push(file, Reader::Engine(part));
-                        continue;
-                    }
-                    FileAccess::Change(change) => change,
-                };
-                let feed = replication.feed.as_mut();
-                if let Some(link) = partner.filter(|_| feed.is_some_and(|it| it.mirrors(&change))) {
-                    let message = Message::File(file, change);
-                    effects.peers.push(PeerRequest::Say(link, message));
+    fn submit_and_mirror(&mut self, requests: Vec<Request>, state: &State, effects: &mut Effects) {
+        let partner = self.pair.partner();
+        for (file, access) in requests.iter().filter_map(file_access) {
+            let change = match access {
+                FileAccess::Read(offset, length) => {
+                    let file_size = match file {
+                        File::Page(_) => state.file_size(file),
+                        // The engine reads whole chunks, and none beyond the end.
+                        File::Body(_) => Some(offset + u64::from(length)),
+                    };
+                    let part = Part {
+                        file,
+                        offset,
+                        length,
+                        file_size,
+                    };
+                    self.reads.push(file, Reader::Engine(part));
+                    continue;
                 }
+                FileAccess::Change(change) => change,
+            };
+            let feed = self.feed.as_mut();
+            if let Some(link) = partner.filter(|_| feed.is_some_and(|it| it.mirrors(&change))) {
+                let message = Message::File(file, change);
+                effects.peers.push(PeerRequest::Say(link, message));
             }
         }
         effects.disk.extend(requests);
@@ -198,68 +153,67 @@ impl Node {
 
     /// Deletes files once the replica has synced the record that ends their use. Until then it may be fetching them, and
     /// would need them after a takeover.
-    pub(crate) fn release_deferred_deletes(&mut self, effects: &mut Effects) {
-        let durable = self.durable();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
-        let known = replication
+    pub fn release_deferred_deletes(
+        &mut self,
+        stored: Position,
+        state: &State,
+        effects: &mut Effects,
+    ) {
+        let durable = self.durable(stored);
+        let known = self
             .deferred_deletes
             .partition_point(|(at, _)| *at <= durable);
         if known > 0 {
-            let deletes = replication
+            let deletes = self
                 .deferred_deletes
                 .drain(..known)
                 .map(|(_, request)| request);
             let deletes = deletes.collect();
-            self.submit_and_mirror(deletes, effects);
+            self.submit_and_mirror(deletes, state, effects);
         }
     }
 
-    /// Reads a part of a file for the scrub or a repair.
-    pub(crate) fn read_part(
-        &mut self,
-        part: Part,
-        reader: fn(Part) -> Reader,
-        effects: &mut Effects,
-    ) {
-        let replication = self.replication.as_mut().expect(PAIRED);
-        replication.reads.push(part.file, reader(part));
-        effects.disk.push(part.request());
-    }
-
     /// The peer wants a file from this offset on.
-    pub(super) fn read_for_peer(
-        &mut self,
-        link: LinkId,
-        file: File,
-        offset: u64,
-        effects: &mut Effects,
-    ) {
-        let replication = self.replication.as_mut().expect(PAIRED);
+    pub fn read_for_peer(&mut self, link: LinkId, file: File, offset: u64, effects: &mut Effects) {
         // Otherwise the request has crossed the end of the feed or merge.
-        if replication.feed.is_some() || replication.outgoing_merge.is_some() {
-            replication.reads.push(file, Reader::Peer(link));
+        if self.feed.is_some() || self.outgoing_merge.is_some() {
+            self.reads.push(file, Reader::Peer(link));
             effects.disk.push(file.read(offset, PIECE));
         }
     }
 
-    /// Passes a completed read to its reader. Returns it if that is the engine or the merge, and any other completion.
-    pub(super) fn route_read(
+    /// The peer wants a part of a file, because its own copy is damaged.
+    pub fn read_for_repair(
         &mut self,
-        now: Now,
+        link: LinkId,
+        file: File,
+        offset: u64,
+        length: u32,
+        effects: &mut Effects,
+    ) {
+        self.reads.push(file, Reader::Repair(link));
+        effects.disk.push(file.read(offset, length));
+    }
+
+    /// Passes a completed read to its reader. Returns it if that is the engine or the merge, and any other completion.
+    pub fn route_read(
+        &mut self,
+        now: Instant,
         completion: Completion,
+        state: &State,
+        scrub: &mut Scrub,
         effects: &mut Effects,
     ) -> Option<Completion> {
         let Some((file, offset)) = read(&completion) else {
             return Some(completion);
         };
-        let replication = self.replication.as_mut().expect(PAIRED);
-        match replication.reads.answered(file) {
-            Reader::Engine(part) => return self.hold_if_damaged(part, completion),
+        match self.reads.answered(file) {
+            Reader::Engine(part) => return self.repairs.hold_if_damaged(part, completion, state),
             Reader::Merge => return Some(completion),
-            Reader::Scrub(part) => self.part_scrubbed(now, part, &completion),
-            Reader::Retry(part) => self.part_read_again(part, completion),
+            Reader::Scrub(part) => self
+                .repairs
+                .part_scrubbed(now, part, &completion, state, scrub),
+            Reader::Retry(part) => self.repairs.part_read_again(part, completion),
             Reader::Repair(link) => {
                 let bytes = match answer(completion) {
                     FileMessage::Piece { bytes, .. } => bytes,

@@ -1,55 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Replication of the journal and its files: `feed` sends them, `replica` receives them, and `merge` and `rejoin` resolve
-//! a tail.
+//! Replication of the journal and its files: `feed` sends them, `replica` receives them, and `merge` resolves a tail.
 //!
-//! The [pair's state machine](crate::pair) decides, and knows only positions. This module carries out its orders.
+//! The [pair's state machine](crate::pair) decides, and knows only positions. The node carries out its orders with
+//! this module.
 
 mod feed;
 mod file_replication;
 mod merge;
-mod rejoin;
 mod replica;
 mod replica_files;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use hind_engine::storage::record::BranchStart;
-use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, PeerSynced, Position};
-use hind_model::time::Now;
+use bytes::Bytes;
+use hind_engine::engine::Engine;
+use hind_engine::state::State;
+use hind_engine::storage::file::File;
+use hind_engine::storage::request::{Batch, Completion, Request, Segment};
+use hind_engine::storage::{Content, Damage, Level, PeerSynced, Position, Storage};
+use hind_model::time::Instant;
 
-use crate::activation::stage::Stage;
-use crate::arbiter::Asked;
-use crate::effect::{Effects, HostCommand};
-use crate::identity::TailState;
+use crate::effect::Effects;
 use crate::input::Input;
-use crate::integrity::Repairs;
-use crate::node::{IDENTIFIED, Node};
-use crate::pair::{HaEvent, Order, Pair, Role, View};
-use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
-pub(crate) use crate::replication::file_replication::Reader;
-use crate::replication::file_replication::Reads;
-pub(crate) use feed::Feed;
+use crate::integrity::{Repairs, Round, Scrub};
+use crate::pair::{Pair, Progress, Role};
+use crate::peer::{LinkId, Message, PeerEvent};
+use crate::reads::Reads;
+pub use crate::rejoin::TailCut;
+use crate::status::PairStatus;
+use feed::Feed;
 use merge::{IncomingMerge, OutgoingMerge};
-pub use rejoin::TailCut;
 use replica::Stream;
+pub(crate) use replica::StreamEnd;
 
 #[doc(hidden)]
 pub use crate::compat::replication::*;
 
-/// The invariant behind each `expect` on `Node::replication`.
-pub(crate) const PAIRED: &str = "only a broker of a replicated pair replicates";
-
 /// The state of a node that is one broker of a replicated pair.
 #[derive(Debug)]
 pub(crate) struct Replication {
-    pub pair: Pair,
+    pair: Pair,
     /// The record stream to the replica, on the active broker.
-    pub feed: Option<Feed>,
+    feed: Option<Feed>,
     /// Where a replica has joined while this broker rewrites its journal or verifies its files.
     feed_waits: Option<Position>,
-    pub repairs: Repairs,
+    repairs: Repairs,
     /// Client input that is held back during a hand-over or a suspension.
     frozen: Option<VecDeque<Input>>,
     /// A hand-over is draining the journal.
@@ -61,7 +57,7 @@ pub(crate) struct Replication {
     /// Requests that came behind a `Hello` that the machine has not handled yet.
     behind_hello: Vec<(LinkId, PeerEvent)>,
     /// The record stream from the active broker, on the replica.
-    pub(crate) stream: Stream,
+    stream: Stream,
     /// The reads of files that are in flight.
     reads: Reads,
     /// Deletes of files, each waiting for the replica to reach a position.
@@ -90,6 +86,84 @@ impl Replication {
             outgoing_merge: None,
             incoming_merge: None,
         }
+    }
+
+    pub fn pair(&self) -> &Pair {
+        &self.pair
+    }
+
+    pub fn pair_mut(&mut self) -> &mut Pair {
+        &mut self.pair
+    }
+
+    /// When the pair's state machine or a repair needs a turn.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.pair
+            .deadline()
+            .into_iter()
+            .chain(self.repairs.deadline())
+            .min()
+    }
+
+    /// The pair as this broker sees it.
+    pub fn status(&self, storage: &Storage) -> PairStatus {
+        let lag = match self.pair.role() {
+            Role::Active(active) if active.progress != Progress::None => Some((
+                (storage.appended().0).saturating_sub(active.replicated.0),
+                self.backlog(),
+            )),
+            _ => None,
+        };
+        let gate_limit = self.gate_limit().filter(|_| !self.pair.is_suspended());
+        PairStatus {
+            lag,
+            awaited: gate_limit.filter(|limit| *limit < storage.stored()),
+            ..self.pair.status()
+        }
+    }
+
+    /// The address of the other broker, whose message is being handled.
+    pub fn peer_address(&self) -> Arc<str> {
+        let address = self.pair.peer_address();
+        Arc::clone(address.expect("only the paired broker's data is handled"))
+    }
+
+    /// Returns the event of a link if it is to be handled now. Data is handled only if it comes from the partner.
+    pub fn admit(&mut self, link: LinkId, event: PeerEvent) -> Option<PeerEvent> {
+        if let Some(early) = &mut self.early {
+            early.push((link, event));
+            return None;
+        }
+        let is_data = matches!(
+            event,
+            PeerEvent::Said(
+                Message::Records(_)
+                    | Message::Durable(_)
+                    | Message::File(..)
+                    | Message::Taken(_)
+                    | Message::Tail(_)
+                    | Message::Known(_)
+                    | Message::Rescue(_)
+                    | Message::Merged(_),
+            )
+        );
+        if !is_data || self.pair.partner() == Some(link) {
+            return Some(event);
+        }
+        if self.pair.holds_back(link) {
+            self.behind_hello.push((link, event));
+        }
+        None
+    }
+
+    /// The journal is recovered: returns the events that have waited for that.
+    pub fn take_early(&mut self) -> Vec<(LinkId, PeerEvent)> {
+        self.early.take().expect("a node recovers once")
+    }
+
+    /// `node.state` is written: returns the events that have waited behind a `Hello`.
+    pub fn take_behind_hello(&mut self) -> Vec<(LinkId, PeerEvent)> {
+        std::mem::take(&mut self.behind_hello)
     }
 
     /// Holds back a client's input while the node is frozen; otherwise returns it.
@@ -123,282 +197,237 @@ impl Replication {
         replicated.into_iter().chain(self.suspended_at).min()
     }
 
+    /// The position up to which the gate may open, if this broker has `stored` so much.
+    pub fn durable(&self, stored: Position) -> Position {
+        self.gate_limit().map_or(stored, |limit| limit.min(stored))
+    }
+
+    /// Begins or ends a hand-over. Returns the input that is held back no longer.
+    pub fn set_handing_over(&mut self, is_handing_over: bool) -> VecDeque<Input> {
+        self.is_handing_over = is_handing_over;
+        self.hold()
+    }
+
+    /// Keeps the gate at this position, or lets it go on. Returns the input that is held back no longer.
+    pub fn set_suspended(&mut self, at: Option<Position>) -> VecDeque<Input> {
+        self.suspended_at = at;
+        self.hold()
+    }
+
+    /// The node serves no more: returns the input that was held back.
+    pub fn take_frozen(&mut self) -> VecDeque<Input> {
+        self.frozen.take().unwrap_or_default()
+    }
+
     /// Freezes or thaws client input, as the flags require. Returns the input that was held back.
     fn hold(&mut self) -> VecDeque<Input> {
         if self.is_handing_over || self.suspended_at.is_some() {
             self.frozen.get_or_insert_default();
             return VecDeque::new();
         }
-        self.frozen.take().unwrap_or_default()
+        self.take_frozen()
     }
 }
 
-impl Node {
-    /// Calls the pair's state machine, and carries out its orders.
-    pub(crate) fn decide(
+/// The feed, on the active broker.
+impl Replication {
+    /// A replica has everything up to `from`. If it is too far behind it will give up its files, so this broker first
+    /// makes sure that it needs none of them.
+    pub fn feed_from(
         &mut self,
-        now: Now,
+        from: Position,
+        storage: &mut Storage,
+        state: &State,
+        scrub: &mut Scrub,
         effects: &mut Effects,
-        act: impl FnOnce(&mut Pair, &mut View<'_>),
     ) {
-        let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) else {
-            // No pair, or a timer or operator input before `node.state` is read.
-            return;
-        };
-        let was_new = state.is_new();
-        let (node_id, epoch) = (state.node_id, state.epoch);
-        replication
-            .pair
-            .know_peer_synced(self.storage.peer_synced());
-        replication.pair.know_store_level(self.storage.level());
-        let mut orders = Vec::new();
-        let mut view = View {
-            now: now.monotonic,
-            state,
-            end: self.storage.appended(),
-            highest_id: self.engine.state().highest_id(),
-            acknowledged: self.engine.gate().durable(),
-            orders: &mut orders,
-        };
-        act(&mut replication.pair, &mut view);
-        assert!(
-            state.epoch >= epoch || state.node_id != node_id,
-            "§2: the epoch never falls within one node id"
-        );
-        self.storage.allow_level(replication.pair.replica_level());
-        self.engine.set_backup_state(replication.pair.backup());
-        self.engine.set_epoch(state.epoch);
-        if let Some(topology) = replication.pair.topology_update(state) {
-            effects.topology = Some(topology);
+        let is_too_old = from > Position(0) && storage.segments_from(from.next()).is_none();
+        let files = is_too_old.then(|| state.files());
+        if let Some(files) = files.filter(|files| !files.is_empty()) {
+            scrub.verify_now(files);
         }
-        if was_new {
-            self.log_node_id(effects);
-        }
-        for order in orders {
-            self.carry_out(now, order, effects);
+        self.end_feed(storage);
+        self.feed_waits = Some(from);
+        self.begin_feed_if_ready(storage, scrub, effects);
+    }
+
+    fn begin_feed_if_ready(&mut self, storage: &mut Storage, scrub: &Scrub, effects: &mut Effects) {
+        let is_ready = !storage.is_rewriting() && !scrub.is_awaited();
+        if let Some(from) = self.feed_waits.take_if(|_| is_ready) {
+            self.reads.forget_peer();
+            self.feed = Some(Feed::begin(from, storage, self.pair.partner(), effects));
         }
     }
 
-    /// Handles an event on a link to another broker.
-    pub(crate) fn peer(&mut self, now: Now, link: LinkId, event: PeerEvent, effects: &mut Effects) {
-        // Any member of the cluster can open a link, also to a broker without a pair.
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
-        if let Some(early) = &mut replication.early {
-            early.push((link, event));
-            return;
-        }
-        let partner = replication.pair.partner();
-        match event {
-            PeerEvent::Said(
-                Message::Records(_)
-                | Message::Durable(_)
-                | Message::File(..)
-                | Message::Taken(_)
-                | Message::Tail(_)
-                | Message::Known(_)
-                | Message::Rescue(_)
-                | Message::Merged(_),
-            ) if partner != Some(link) => {
-                if replication.pair.holds_back(link) {
-                    replication.behind_hello.push((link, event));
-                }
-            }
-            PeerEvent::Said(Message::Tail(tail)) => self.on_merge_offer(now, link, tail, effects),
-            PeerEvent::Said(Message::Known(known)) => self.on_known(link, known, effects),
-            PeerEvent::Said(Message::Rescue(item)) => self.on_merge_item(now, link, &item, effects),
-            PeerEvent::Said(Message::Merged(items)) => self.on_merged(now, link, items, effects),
-            PeerEvent::Said(Message::Durable(position)) => {
-                if let Some(feed) = &mut replication.feed {
-                    feed.arrived(position);
-                    let epoch = self.identity.as_ref().expect(IDENTIFIED).epoch;
-                    self.storage
-                        .record_peer_synced(PeerSynced { epoch, position });
-                }
-                self.decide(now, effects, |pair, view| pair.replicated(position, view));
-            }
-            PeerEvent::Said(Message::Taken(bytes)) => {
-                if let Some(feed) = &mut replication.feed {
-                    feed.taken(bytes);
-                }
-            }
-            PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {
-                self.read_for_peer(link, file, offset, effects);
-            }
-            PeerEvent::Said(Message::File(file, FileMessage::Fetch { offset, length })) => {
-                replication.reads.push(file, Reader::Repair(link));
-                effects.disk.push(file.read(offset, length));
-            }
-            PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
-                self.on_peer_copy(now, (file, offset), bytes, effects);
-            }
-            PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
-                if let Some(message) = self.on_body_piece(now, link, message, effects) {
-                    self.receive(link, message, effects);
-                }
-            }
-            event => self.decide(now, effects, |pair, view| pair.peer(link, event, view)),
+    pub fn end_feed(&mut self, storage: &mut Storage) {
+        storage.keep_from(None);
+        (self.feed, self.feed_waits) = (None, None);
+    }
+
+    pub fn has_feed(&self) -> bool {
+        self.feed.is_some()
+    }
+
+    /// The bytes that are in flight to the replica's disk.
+    pub fn backlog(&self) -> u64 {
+        self.feed.as_ref().map_or(0, Feed::backlog)
+    }
+
+    /// Sends a turn's batch to the replica.
+    pub fn ship(&mut self, batch: &Batch, effects: &mut Effects) {
+        if let Some(feed) = &mut self.feed {
+            feed.ship(batch, self.pair.partner(), effects);
         }
     }
 
-    /// The write of `node.state` that the pair ordered is durable.
-    pub(crate) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
-        self.decide(now, effects, Pair::written);
-        let waiting = std::mem::take(&mut self.replication.as_mut().expect(PAIRED).behind_hello);
-        for (link, event) in waiting {
-            self.peer(now, link, event, effects);
-        }
-    }
-
-    /// Routes a completion about a page or large body. Returns it if it is the engine's.
-    pub(crate) fn answered(
+    /// The end of a turn. Returns whether the feed has become live.
+    #[must_use]
+    pub fn advance_feed(
         &mut self,
-        now: Now,
-        completion: Completion,
+        storage: &mut Storage,
+        scrub: &Scrub,
         effects: &mut Effects,
-    ) -> Option<Completion> {
-        if self.replication.is_none() {
-            return Some(completion);
-        }
-        let completion = self.route_read(now, completion, effects)?;
-        let completion = self.on_merge_page_read(completion, effects)?;
-        let completion = self.on_body_written(now, completion, effects)?;
-        self.on_file_written(completion)
+    ) -> bool {
+        self.begin_feed_if_ready(storage, scrub, effects);
+        let (replicated, partner) = (self.replicated(), self.pair.partner());
+        let feed = self.feed.as_mut();
+        feed.is_some_and(|feed| feed.advance(replicated, storage, partner, effects))
     }
 
-    /// The journal is recovered: passes the queued link events to the pair, and starts it.
-    pub(crate) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
-        self.activation = Stage::Standing;
-        effects.doors.push(HostCommand::Ajar);
-        let early = self.replication.as_mut().expect(PAIRED).early.take();
-        for (link, event) in early.expect("a node recovers once") {
-            self.peer(now, link, event, effects);
-        }
-        self.decide(now, effects, Pair::recovered);
-    }
-
-    fn carry_out(&mut self, now: Now, order: Order, effects: &mut Effects) {
-        match order {
-            Order::Peer(request) => effects.peers.push(request),
-            Order::Write => self.write_state(super::node::Writer::Pair, effects),
-            Order::Serve(branch) => {
-                self.activation = Stage::Arriving { branch };
-                self.serve_if_arrived(now, effects);
-            }
-            Order::GoOn(branch) => self.start_epoch(branch),
-            Order::Merge(tail) => self.offer_merge(now, tail, effects),
-            Order::Cut { after, tail } => self.discard_tail(after, tail, effects),
-            Order::Clear => self.discard_all(TailState::Merged, effects),
-            Order::Feed(from) => self.feed_from(from, effects),
-            Order::EndFeed => self.end_feed(),
-            Order::Arbiter(at, question) => {
-                let pair = &self.replication.as_ref().expect(PAIRED).pair;
-                let state = self.identity.as_ref().expect(IDENTIFIED);
-                effects.arbiter.push(Asked {
-                    at,
-                    node: state.node_id,
-                    broker: state.broker_id,
-                    electorate: pair.voter_set().clone(),
-                    question,
-                });
-            }
-            Order::Freeze => self.hold(now, effects, |it| it.is_handing_over = true),
-            Order::Thaw => self.hold(now, effects, |it| it.is_handing_over = false),
-            Order::Mute => {
-                let seen = self.engine.gate().durable();
-                self.hold(now, effects, |it| it.suspended_at = Some(seen));
-            }
-            Order::Unmute => self.hold(now, effects, |it| it.suspended_at = None),
-            Order::Cease => self.cease(now, effects),
-            Order::StartAgain => self.close_clients(now, true, effects),
-            Order::Stop => match self.activation {
-                Stage::Ceased => self.close_clients(now, false, effects),
-                _ => self.stop_alone(now, effects),
-            },
-            Order::Tell(event) => {
-                if event == HaEvent::Follows {
-                    // The broker may have adopted a node id just now.
-                    self.log_node_id(effects);
-                }
-                effects.turnings.push(event);
-            }
+    /// A segment has been read for the replica.
+    ///
+    /// # Errors
+    /// The segment lacks records that it must have.
+    pub fn feed_segment(
+        &mut self,
+        segment: Segment,
+        content: &Content,
+        storage: &mut Storage,
+        effects: &mut Effects,
+    ) -> Result<(), Damage> {
+        match &mut self.feed {
+            Some(feed) => feed.on_segment(segment, content, storage, self.pair.partner(), effects),
+            // The replica was lost during the read.
+            None => Ok(()),
         }
     }
 
-    /// Closes a link, and reports it to the pair as lost.
-    fn hang_up(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
-        effects.peers.push(PeerRequest::HangUp(link));
-        let lost = PeerEvent::Lost(Loss::Broken);
-        self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
-    }
-
-    /// The address of the other broker, whose message is being handled.
-    fn peer_address(&self) -> Arc<str> {
-        let pair = &self.replication.as_ref().expect(PAIRED).pair;
-        let address = pair.peer_address();
-        Arc::clone(address.expect("only the paired broker's data is handled"))
-    }
-
-    /// Continues the journal in a new epoch, as sole.
-    fn start_epoch(&mut self, branch: Branch) {
-        let state = self.identity.as_ref().expect(IDENTIFIED);
-        assert!(
-            branch.epoch <= state.epoch,
-            "§2: an epoch is in node.state before its first record"
-        );
-        self.storage.start(BranchStart {
-            branch,
-            in_sync: vec![state.broker_id.0],
-            forced: false,
-        });
-    }
-
-    fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Replication)) {
-        let replication = self.replication.as_mut().expect(PAIRED);
-        change(replication);
-        for input in replication.hold() {
-            self.serve(now, input, effects);
+    /// The replica has synced its journal so far.
+    pub fn on_durable(&mut self, synced: PeerSynced, storage: &mut Storage) {
+        if let Some(feed) = &mut self.feed {
+            feed.arrived(synced.position);
+            storage.record_peer_synced(synced);
         }
     }
 
-    /// Stops serving for good. Commands that were held back are dropped.
-    fn cease(&mut self, now: Now, effects: &mut Effects) {
-        self.activation = Stage::Ceased;
-        let kept = self.replication.as_mut().expect(PAIRED).frozen.take();
-        for input in kept.into_iter().flatten() {
-            self.client_input(now, input, effects);
+    /// The replica has written or skipped so many file bytes.
+    pub fn on_taken(&mut self, bytes: u64) {
+        if let Some(feed) = &mut self.feed {
+            feed.taken(bytes);
+        }
+    }
+}
+
+/// The stream, on the replica.
+impl Replication {
+    /// Receives records or a file message from the active broker.
+    pub fn receive(
+        &mut self,
+        link: LinkId,
+        message: Message,
+        storage: &mut Storage,
+        effects: &mut Effects,
+    ) {
+        // Otherwise it was sent before the active broker learnt that this one has left.
+        if self.followed() == Some(link) {
+            self.sync_stream_link(storage);
+            self.stream.receive(message, effects);
         }
     }
 
-    /// The peer may be active: notifies the clients, and restarts or stops when they have left.
-    fn close_clients(&mut self, now: Now, again: bool, effects: &mut Effects) {
-        self.activation = Stage::Parting { again };
-        effects.doors.push(HostCommand::Close);
-        self.notify_clients_of_stop(now, effects);
-        self.end_if_left(effects);
+    /// The link to the active broker, if this broker is its replica.
+    fn followed(&self) -> Option<LinkId> {
+        let follows = matches!(self.pair.role(), Role::Replica { .. });
+        self.pair.partner().filter(|_| follows)
     }
 
-    /// Restarts or stops once the last client has left. What their leaving causes is not written.
-    pub(crate) fn end_if_left(&mut self, effects: &mut Effects) {
-        let Stage::Parting { again } = self.activation else {
-            return;
-        };
-        if self.engine.connected_count() > 0 {
-            return;
-        }
-        if again {
-            self.activation = Stage::Ended;
-            effects.doors.push(HostCommand::Again);
-        } else {
-            self.mark_clean(effects);
-        }
+    /// Resets the stream if its link has changed.
+    pub fn sync_stream_link(&mut self, storage: &mut Storage) {
+        self.stream.follow(self.followed(), storage);
     }
 
-    /// Deletes segments that hold no record, so that their numbers can be used again, and restarts.
-    fn clear_log(&mut self, effects: &mut Effects) {
-        effects.disk.extend(self.storage.clear_request());
-        self.activation = Stage::Ended;
-        effects.doors.push(HostCommand::Again);
+    /// Takes a completion about a page or large body.
+    pub fn on_replica_file(&mut self, completion: Completion) {
+        self.stream.answered(completion);
+    }
+
+    /// Processes the stream as far as its files are synced, within one work budget.
+    pub fn advance_stream(
+        &mut self,
+        work_budget: u64,
+        storage: &mut Storage,
+        engine: &mut Engine,
+        effects: &mut Effects,
+    ) -> Result<(), StreamEnd> {
+        self.sync_stream_link(storage);
+        self.stream.advance(work_budget, storage, engine, effects)
+    }
+
+    /// Whether messages of the stream wait for the next turn's budget.
+    pub fn stream_lags(&self) -> bool {
+        self.stream.lags()
+    }
+
+    /// The end of a turn: deletes the files that are needed no more, and reports what is synced.
+    pub fn finish_stream(&mut self, stored: Position, state: &State, effects: &mut Effects) {
+        self.stream.finish(stored, state, effects);
+    }
+
+    /// Ends the stream if everything received is stored, and returns whether it is.
+    pub fn end_stream_if_stored(
+        &mut self,
+        storage: &Storage,
+        state: &State,
+        effects: &mut Effects,
+    ) -> bool {
+        self.stream.end_if_stored(storage, state, effects)
+    }
+}
+
+/// Repairs from the peer, on both brokers.
+impl Replication {
+    /// The reads of files that are in flight, to which the scrub adds its own.
+    pub fn reads(&mut self) -> &mut Reads {
+        &mut self.reads
+    }
+
+    /// Stops waiting for an absent peer. Returns whether anything was waiting.
+    pub fn abandon_repairs(&mut self) -> bool {
+        self.repairs.abandon()
+    }
+
+    /// The peer has sent its copy of the part of a file at an offset; no bytes if it has none.
+    pub fn on_peer_copy(
+        &mut self,
+        now: Instant,
+        part: (File, u64),
+        bytes: Bytes,
+        state: &State,
+        scrub: &mut Scrub,
+        effects: &mut Effects,
+    ) {
+        self.repairs
+            .on_peer_copy(now, part, bytes, state, scrub, effects);
+    }
+
+    /// Begins the round of repairs at the end of a turn, if any read is held.
+    pub fn begin_repairs(&mut self, now: Instant) -> Option<Round> {
+        let can_repair = |link: &LinkId| self.pair.level_of(*link) >= Level::REPAIR;
+        self.repairs
+            .begin_round(now, || self.pair.partner().filter(can_repair))
+    }
+
+    pub fn end_repairs(&mut self, round: Round) {
+        self.repairs.end_round(round);
     }
 }

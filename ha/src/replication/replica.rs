@@ -5,27 +5,23 @@
 
 use std::collections::VecDeque;
 
-use bytes::{Bytes, BytesMut};
+use hind_engine::engine::Engine;
+use hind_engine::state::State;
 use hind_engine::storage::file::File;
 use hind_engine::storage::record::Record;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_engine::storage::{Position, ReceivedUnits, StreamError};
-use hind_model::time::Now;
+use hind_engine::storage::{Position, ReceivedUnits, Storage, StreamError};
 
-use super::PAIRED;
-use super::replica_files::ReplicaFiles;
-use crate::activation::stage::Stage;
+use super::replica_files::{ReplicaFiles, concat};
 use crate::effect::Effects;
-use crate::integrity::Integrity;
-use crate::node::Node;
-use crate::pair::Role;
+use crate::event::Integrity;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
 
 /// The record stream from the active broker.
 #[derive(Debug, Default)]
-pub(crate) struct Stream {
+pub(super) struct Stream {
     /// The link that carries it.
     link: Option<LinkId>,
     phase: Phase,
@@ -39,7 +35,7 @@ pub(crate) struct Stream {
     /// The last `Durable` position and `Taken` count that were reported.
     reported: (Position, u64),
     /// The work budget has ended before the messages that had arrived.
-    pub(crate) lags: bool,
+    lags: bool,
 }
 
 /// What a stream waits for.
@@ -56,32 +52,23 @@ enum Phase {
     Following,
 }
 
-/// Concatenates pieces, without a copy if there is only one.
-pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
-    if pieces.len() == 1
-        && let Some(only) = pieces.pop()
-    {
-        return only;
-    }
-    let mut whole = BytesMut::with_capacity(pieces.iter().map(Bytes::len).sum());
-    pieces
-        .iter()
-        .for_each(|piece| whole.extend_from_slice(piece));
-    whole.freeze()
+/// Why a replica cannot go on with its stream.
+#[derive(Debug)]
+pub(crate) enum StreamEnd {
+    /// The records that came over this link do not continue the journal. The link is to be closed.
+    Rejected(LinkId, StreamError),
+    /// The journal had only stale segments, which are being deleted. The node is to restart.
+    Cleared,
 }
 
 impl Stream {
-    /// Starts again on another link, or on none.
-    fn switch_link(&mut self, link: Option<LinkId>) {
-        self.files.leave();
-        *self = Self {
-            link,
-            files: std::mem::take(&mut self.files),
-            ..Self::default()
-        };
+    /// Whether the work budget has ended before the messages that had arrived.
+    pub fn lags(&self) -> bool {
+        self.lags
     }
 
-    fn answered(&mut self, completion: Completion) {
+    /// Takes a completion about a page or large body.
+    pub fn answered(&mut self, completion: Completion) {
         let files: Vec<File> = match completion {
             Completion::Page(PageCompletion::Appended(page, bytes)) => {
                 return self.files.appended(File::Page(page), bytes);
@@ -109,63 +96,44 @@ impl Stream {
             found.extend(files);
         }
     }
-}
 
-impl Node {
     /// Receives records or a file message from the active broker.
-    pub(super) fn receive(&mut self, link: LinkId, message: Message, effects: &mut Effects) {
-        if self.followed() != Some(link) {
-            // Sent before the active broker learnt that this one has left.
-            return;
-        }
-        self.sync_stream_link();
-        let replication = self.replication.as_mut().expect(PAIRED);
-        let files = &mut replication.stream.files;
+    pub fn receive(&mut self, message: Message, effects: &mut Effects) {
+        let files = &mut self.files;
         match message {
             Message::File(file, FileMessage::Piece { offset, bytes }) => {
                 files.piece(file, offset, bytes, effects);
             }
             Message::File(file, FileMessage::Gone) => files.gone(file, effects),
-            message => replication.stream.arrived.push_back(message),
+            message => self.arrived.push_back(message),
         }
     }
 
-    /// The link to the active broker, if this broker is its replica.
-    fn followed(&self) -> Option<LinkId> {
-        let pair = &self.replication.as_ref().expect(PAIRED).pair;
-        let follows = matches!(pair.role(), Role::Replica { .. });
-        pair.partner().filter(|_| follows)
-    }
-
-    /// Resets the stream if its link has changed. What was not appended is sent again.
-    fn sync_stream_link(&mut self) {
-        let link = self.followed();
-        let replication = self.replication.as_mut().expect(PAIRED);
-        if replication.stream.link != link {
-            replication.stream.switch_link(link);
-            self.storage.leave_stream();
+    /// Starts again if the link to the active broker has changed. What was not appended is sent again.
+    pub fn follow(&mut self, link: Option<LinkId>, storage: &mut Storage) {
+        if self.link != link {
+            self.files.leave();
+            *self = Self {
+                link,
+                files: std::mem::take(&mut self.files),
+                ..Self::default()
+            };
+            storage.leave_stream();
         }
-    }
-
-    /// Handles a completion about a file on a replica. Returns it on any other node.
-    pub(super) fn on_file_written(&mut self, completion: Completion) -> Option<Completion> {
-        let stands = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
-        if !stands {
-            return Some(completion);
-        }
-        let replication = self.replication.as_mut().expect(PAIRED);
-        replication.stream.answered(completion);
-        None
     }
 
     /// Processes the stream as far as its files are synced.
-    fn take_stream(&mut self, now: Now, effects: &mut Effects) {
-        self.sync_stream_link();
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        let Some(link) = stream.link else { return };
-        match &mut stream.phase {
-            Phase::Joining if stream.files.is_idle() => {
-                stream.phase = Phase::Looking {
+    pub fn advance(
+        &mut self,
+        work_budget: u64,
+        storage: &mut Storage,
+        engine: &mut Engine,
+        effects: &mut Effects,
+    ) -> Result<(), StreamEnd> {
+        let Some(link) = self.link else { return Ok(()) };
+        match &mut self.phase {
+            Phase::Joining if self.files.is_idle() => {
+                self.phase = Phase::Looking {
                     lists: 0,
                     found: Vec::new(),
                 };
@@ -176,165 +144,149 @@ impl Node {
                 effects.disk.extend(lists);
             }
             Phase::Looking { lists: 2, found } => {
-                let (found, needed) = (std::mem::take(found), self.engine.state().files());
-                stream.files.begin(&found, &needed, effects);
-                self.engine.take_unneeded_files();
-                stream.phase = Phase::Filling;
+                let (found, needed) = (std::mem::take(found), engine.state().files());
+                self.files.begin(&found, &needed, effects);
+                engine.take_unneeded_files();
+                self.phase = Phase::Filling;
             }
             // Waiting for the disk, or already following.
             _ => {}
         }
         // A replica that has fallen behind must still answer heartbeats, or the active broker drops it.
-        let limit = self.engine.work_done().saturating_add(self.work_budget);
-        let mut is_spent = false;
-        while !is_spent && self.may_take_next() && self.take_next(now, link, effects) {
-            is_spent = self.engine.work_done() >= limit;
+        let limit = engine.work_done().saturating_add(work_budget);
+        let (mut is_spent, mut taken) = (false, Ok(true));
+        while !is_spent && self.may_take_next() {
+            taken = self.take_next(link, storage, engine, effects);
+            if !matches!(taken, Ok(true)) {
+                break;
+            }
+            is_spent = engine.work_done() >= limit;
         }
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        stream.lags = is_spent && !stream.arrived.is_empty();
-        stream.files.fetch(link, effects);
+        self.lags = is_spent && !self.arrived.is_empty();
+        if !matches!(taken, Err(StreamEnd::Rejected(..))) {
+            self.files.fetch(link, effects);
+        }
+        taken.map(drop)
     }
 
     fn may_take_next(&mut self) -> bool {
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        let begun = matches!(stream.phase, Phase::Filling | Phase::Following);
-        let goes_on = begun && !stream.files.lacks();
+        let begun = matches!(self.phase, Phase::Filling | Phase::Following);
+        let goes_on = begun && !self.files.lacks();
         if goes_on {
-            stream.phase = Phase::Following;
+            self.phase = Phase::Following;
         }
         goes_on
     }
 
     /// Processes the next message of the stream, and returns whether there was one.
-    fn take_next(&mut self, now: Now, link: LinkId, effects: &mut Effects) -> bool {
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        if let Some(stretch) = stream.next.take() {
+    fn take_next(
+        &mut self,
+        link: LinkId,
+        storage: &mut Storage,
+        engine: &mut Engine,
+        effects: &mut Effects,
+    ) -> Result<bool, StreamEnd> {
+        if let Some(stretch) = self.next.take() {
             assert!(
-                !stream.files.lacks(),
+                !self.files.lacks(),
                 "a replica appends a record only when its files are synced"
             );
-            let (engine, before) = (&mut self.engine, self.storage.appended());
-            self.storage
-                .take(stretch, &mut |live, _, record| engine.follow(&record, live));
-            let end = self.storage.appended();
+            let before = storage.appended();
+            storage.take(stretch, &mut |live, _, record| engine.follow(&record, live));
+            let end = storage.appended();
             assert!(
                 end >= before,
                 "the position of a replica's journal never falls"
             );
-            let gone = self.engine.take_unneeded_files().into_iter();
-            stream.unneeded.extend(gone.map(|file| (end, file)));
-            return true;
+            let gone = engine.take_unneeded_files().into_iter();
+            self.unneeded.extend(gone.map(|file| (end, file)));
+            return Ok(true);
         }
-        match stream.arrived.pop_front() {
-            Some(Message::Records(pieces)) => match self.storage.read_ahead(concat(pieces)) {
+        match self.arrived.pop_front() {
+            Some(Message::Records(pieces)) => match storage.read_ahead(concat(pieces)) {
                 Ok(stretch) => {
                     let files = stretch.records().flat_map(Record::files);
-                    stream.files.need(files, effects);
-                    stream.next = Some(stretch);
+                    self.files.need(files, effects);
+                    self.next = Some(stretch);
                 }
-                Err(error) if self.has_only_stale_segments() => {
+                // A power loss has left segments without a complete record. They would pass for the lost beginning of a
+                // journal that starts after position 1, and are deleted so that their numbers can be used again.
+                Err(error)
+                    if storage.appended() == Position(0) && storage.clear_request().is_some() =>
+                {
                     let cause = error.to_string();
                     Integrity::EmptyJournalCleared { cause }.log(effects);
-                    self.clear_log(effects);
-                    return false;
+                    effects.disk.extend(storage.clear_request());
+                    return Err(StreamEnd::Cleared);
                 }
-                Err(error) => self.refuse_stream(now, link, &error, effects),
+                Err(error) => return Err(StreamEnd::Rejected(link, error)),
             },
             Some(Message::File(file, FileMessage::Delete)) => {
-                stream.unneeded.push_back((self.storage.appended(), file));
+                self.unneeded.push_back((storage.appended(), file));
             }
-            Some(Message::File(file, message)) => stream.files.mirror(file, message, effects),
+            Some(Message::File(file, message)) => self.files.mirror(file, message, effects),
             Some(_) => unreachable!("only records and file messages are queued"),
-            None => return false,
+            None => return Ok(false),
         }
-        true
+        Ok(true)
     }
 
-    /// Whether a power loss has left segments without a complete record. They would pass for the lost beginning of a
-    /// journal that starts after position 1.
-    fn has_only_stale_segments(&self) -> bool {
-        self.storage.appended() == Position(0) && self.storage.clear_request().is_some()
-    }
-
-    fn refuse_stream(
-        &mut self,
-        now: Now,
-        link: LinkId,
-        error: &StreamError,
-        effects: &mut Effects,
-    ) {
-        let (peer, cause) = (self.peer_address(), error.to_string());
-        Integrity::StreamRejected { peer, cause }.log(effects);
-        self.hang_up(now, link, effects);
-        self.sync_stream_link();
-    }
-
-    /// The end of a turn of a node that does not serve.
-    pub(crate) fn finish_replica(&mut self, now: Now, effects: &mut Effects) {
-        self.restart_unanswered_merge(now, effects);
-        self.take_stream(now, effects);
-        self.engine.continue_following(self.storage.live());
-        if let Some(batch) = self.storage.take_batch() {
-            self.write_batch(batch, effects);
-        }
-        self.delete_unneeded_files(effects);
-        self.report(effects);
-        self.serve_if_arrived(now, effects);
+    /// The end of a turn in which the journal is `stored` so far.
+    pub fn finish(&mut self, stored: Position, state: &State, effects: &mut Effects) {
+        self.delete_unneeded_files(stored, state, effects);
+        self.report(stored, effects);
     }
 
     /// Reports the replica's progress to the active broker.
-    fn report(&mut self, effects: &mut Effects) {
-        let stored = self.storage.stored();
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        let Some(link) = stream.link else { return };
+    fn report(&mut self, stored: Position, effects: &mut Effects) {
+        let Some(link) = self.link else { return };
         assert!(
-            stored >= stream.reported.0,
+            stored >= self.reported.0,
             "A6: a position that was reported as durable stays stored"
         );
-        let (durable, taken) = (stream.reported.0, stream.files.taken());
-        if matches!(stream.phase, Phase::Following) && stored > durable {
-            stream.reported.0 = stored;
+        let (durable, taken) = (self.reported.0, self.files.taken());
+        if matches!(self.phase, Phase::Following) && stored > durable {
+            self.reported.0 = stored;
             let durable = Message::Durable(stored);
             effects.peers.push(PeerRequest::Say(link, durable));
         }
-        if taken > stream.reported.1 {
-            stream.reported.1 = taken;
+        if taken > self.reported.1 {
+            self.reported.1 = taken;
             let taken = Message::Taken(taken);
             effects.peers.push(PeerRequest::Say(link, taken));
         }
     }
 
     /// Deletes files once the record that ends their use is stored.
-    fn delete_unneeded_files(&mut self, effects: &mut Effects) {
-        let stored = self.storage.stored();
-        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
+    fn delete_unneeded_files(&mut self, stored: Position, state: &State, effects: &mut Effects) {
         // The waiting records may rely on one of these files.
-        if stream.next.is_some() {
+        if self.next.is_some() {
             return;
         }
-        while let Some((_, file)) = stream.unneeded.pop_front_if(|(end, _)| *end <= stored) {
-            if !self.engine.state().needs(file) {
-                stream.files.delete(file, effects);
+        while let Some((_, file)) = self.unneeded.pop_front_if(|(end, _)| *end <= stored) {
+            if !state.needs(file) {
+                self.files.delete(file, effects);
             }
         }
     }
 
-    /// Serves as soon as everything received is stored. First deletes the files that only the former active broker could
-    /// have completed: its uploads, and pages that are begun again.
-    pub(super) fn serve_if_arrived(&mut self, now: Now, effects: &mut Effects) {
-        let Stage::Arriving { branch } = self.activation else {
-            return;
-        };
-        let replication = self.replication.as_mut().expect(PAIRED);
-        if self.storage.stored() < self.storage.appended() || !replication.stream.files.is_idle() {
-            return;
+    /// Ends the stream if everything received is stored, and returns whether it is. It deletes the files that only the
+    /// former active broker could have completed: its uploads, and pages that are begun again.
+    pub fn end_if_stored(
+        &mut self,
+        storage: &Storage,
+        state: &State,
+        effects: &mut Effects,
+    ) -> bool {
+        if storage.stored() < storage.appended() || !self.files.is_idle() {
+            return false;
         }
-        let mut files = std::mem::take(&mut replication.stream).files;
+        let mut files = std::mem::take(self).files;
         for file in files.files() {
-            if !self.engine.state().needs(file) {
+            if !state.needs(file) {
                 files.delete(file, effects);
             }
         }
-        self.begin(now, branch, effects);
+        true
     }
 }

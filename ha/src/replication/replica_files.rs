@@ -9,15 +9,28 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hind_engine::storage::file::File;
 
-use super::replica::concat;
 use crate::effect::Effects;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
 
 /// The limit on pieces that are requested or being written.
 const PIECES: usize = 8;
+
+/// Concatenates pieces, without a copy if there is only one.
+pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
+    if pieces.len() == 1
+        && let Some(only) = pieces.pop()
+    {
+        return only;
+    }
+    let mut whole = BytesMut::with_capacity(pieces.iter().map(Bytes::len).sum());
+    pieces
+        .iter()
+        .for_each(|piece| whole.extend_from_slice(piece));
+    whole.freeze()
+}
 
 /// The state of one file on the replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

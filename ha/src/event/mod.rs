@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The events of a pair that the host logs.
+//! The events of a node that the host logs.
+
+mod cluster;
+mod integrity;
 
 use std::sync::Arc;
 
 use hind_engine::merge::MergeCounts;
 use hind_engine::storage::{Branch, Level, Position};
 
-use crate::integrity::Integrity;
-use crate::members::ClusterEvent;
+pub use cluster::ClusterEvent;
+pub use integrity::Integrity;
 
 /// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,7 +31,7 @@ pub enum HaEvent {
     /// The pair works at this format level, the highest that both brokers support.
     Level(Level),
     /// An event of failover by network check.
-    NetworkCheck(super::CheckEvent),
+    NetworkCheck(CheckEvent),
     /// The replica is gone (AMQ222092, or AMQ222091 if it left in order): acknowledgements wait.
     ReplicaLost {
         /// The replica announced that it was leaving.
@@ -122,4 +125,19 @@ pub enum HaEvent {
     Refused(&'static str),
     /// An event about another node of the cluster.
     Cluster(ClusterEvent),
+}
+
+/// A log event of failover by network check.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CheckEvent {
+    /// The pair is in sync, and both brokers check the network.
+    Agreed,
+    /// The pair is in sync, but the peer does not check the network, so `safe` applies.
+    NotAgreed,
+    /// The check after the loss of the peer has passed.
+    Passed,
+    /// The active broker's check has failed: it stops serving.
+    ActiveFailed,
+    /// The replica's check has failed: it does not take over.
+    ReplicaFailed,
 }

@@ -18,7 +18,7 @@ pub enum Search {
 }
 
 /// The searches for all groups among `peers`, each once. `of_pair` is how a broker of a replicated pair finds its peer.
-pub(super) fn searches<'a>(
+pub(crate) fn searches<'a>(
     peers: impl Iterator<Item = &'a Peers>,
     of_pair: Option<&Peers>,
 ) -> Vec<Search> {

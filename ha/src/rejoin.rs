@@ -6,19 +6,14 @@
 //! read ─▶ copy ─▶ list ─▶ cut ─▶ the node restarts
 //! ```
 
+use hind_engine::state::State;
 use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Content, Level, Manifest, Position};
+use hind_engine::storage::{Content, Manifest, Position, Storage};
 
-use super::PAIRED;
-use crate::activation::stage::Stage;
-use crate::effect::{Effects, HostCommand};
-use crate::identity::{Mark, SetAside, TailState};
-use crate::integrity::Integrity;
-use crate::node::{IDENTIFIED, Node, Writer};
-use crate::pair::HaEvent;
+use crate::effect::Effects;
+use crate::event::{HaEvent, Integrity};
+use crate::identity::{BrokerId, Mark, NodeState, SetAside, TailState};
 
-/// The invariant behind the disk's answers about a tail.
-const REJOINING: &str = "M1: only the end of the node interrupts the cut of a tail";
 /// The name of the directories, as in Artemis.
 const DIRECTORY: &str = "oldreplica";
 
@@ -37,6 +32,18 @@ pub struct TailCut {
     dropped: Vec<String>,
 }
 
+/// A synced copy of the tail, and what is needed to list it.
+#[derive(Debug)]
+pub(crate) struct Copied {
+    pub directory: String,
+    /// The last position of the journal.
+    pub last: Position,
+    /// The limit on merged or unacknowledged tails that are kept.
+    pub saved_max: Option<u32>,
+    /// The broker's id from now on, if it has given up everything.
+    pub new_id: BrokerId,
+}
+
 impl TailCut {
     fn new(after: Position, state: TailState, segment: Segment) -> Self {
         Self {
@@ -48,97 +55,84 @@ impl TailCut {
         }
     }
 
-    fn is_everything(&self) -> bool {
+    /// Whether the whole store is set aside.
+    pub(crate) fn is_everything(&self) -> bool {
         self.after == Position(0)
     }
-}
 
-impl Node {
     /// Sets aside and cuts off the records after `after`, or the whole journal if it cannot be cut there.
-    pub(super) fn discard_tail(
-        &mut self,
+    pub(crate) fn begin(
         after: Position,
         state: TailState,
+        storage: &Storage,
+        folded: &State,
+        identity: &NodeState,
         effects: &mut Effects,
-    ) {
+    ) -> Self {
         // Compaction may have released what the tail wrote again; and an unmerged tail is useless without its files.
         let may_cut = after > Position(0)
-            && self.storage.is_whole_at(after)
-            && (state == TailState::Parked || self.had_copied_all_at(after))
-            && (state != TailState::Cut || self.engine.state().files().is_empty());
-        match self.storage.segment_of(after.next()).filter(|_| may_cut) {
+            && storage.is_whole_at(after)
+            && (state == TailState::Parked || had_copied_all_at(after, storage, identity))
+            && (state != TailState::Cut || folded.files().is_empty());
+        match storage.segment_of(after.next()).filter(|_| may_cut) {
             Some(segment) => {
-                self.activation = Stage::Rejoining(TailCut::new(after, state, segment));
                 effects.disk.push(Request::ReadSegment(segment));
+                Self::new(after, state, segment)
             }
-            None => self.discard_all(state, effects),
+            None => Self::begin_all(state, effects),
         }
     }
 
-    /// Whether the log is known to have been a complete copy at `position`. A copy that starts after position 1 is complete
-    /// only with the records that the peer's compaction had moved behind that start, and the log does not say where they end.
-    /// A broker that wrote the next record itself had all of them.
-    fn had_copied_all_at(&self, position: Position) -> bool {
-        let state = self.identity.as_ref().expect(IDENTIFIED);
-        let next = state.history.iter().rfind(|it| it.first <= position.next());
-        self.storage.oldest() == Position(1)
-            || next.is_some_and(|entry| state.broker_id.has_entered(entry.branch))
-    }
-
     /// Sets the journal, the pages and the large bodies aside, to copy the active broker's.
-    pub(super) fn discard_all(&mut self, state: TailState, effects: &mut Effects) {
-        self.activation = Stage::Rejoining(TailCut::new(Position(0), state, Segment(0)));
+    pub(crate) fn begin_all(state: TailState, effects: &mut Effects) -> Self {
         let directory = DIRECTORY.to_owned();
         effects.disk.push(Request::SetAsideAll { directory });
+        Self::new(Position(0), state, Segment(0))
     }
 
     /// The segment has been read in which the tail begins.
-    pub(crate) fn tail_read(&mut self, content: &Content, effects: &mut Effects) {
-        let Stage::Rejoining(tail) = &mut self.activation else {
-            unreachable!("{REJOINING}");
+    pub(crate) fn segment_read(&mut self, content: &Content, effects: &mut Effects) {
+        let Some(offset) = content.offset_of(self.after.next()) else {
+            *self = Self::begin_all(self.state, effects);
+            return;
         };
-        let Some(offset) = content.offset_of(tail.after.next()) else {
-            let state = tail.state;
-            return self.discard_all(state, effects);
-        };
-        tail.offset = offset;
+        self.offset = offset;
         effects.disk.push(Request::SetAside {
-            from: tail.segment,
+            from: self.segment,
             directory: DIRECTORY.to_owned(),
         });
     }
 
-    /// The copy of the tail is synced: lists it in `node.state`.
-    pub(crate) fn tail_copied(&mut self, directory: String, effects: &mut Effects) {
-        let salt = self.identity.as_ref().expect(IDENTIFIED).broker_id.holder();
-        let (new_id, _) = self.random_ids(salt);
-        let tail = match &mut self.activation {
-            Stage::Rejoining(tail) => tail,
-            Stage::Ended => return,
-            _ => unreachable!("{REJOINING}"),
-        };
-        let state = self.identity.as_mut().expect(IDENTIFIED);
+    /// The copy of the tail is synced: lists it in `node.state`. Returns the manifest that is to be written with that.
+    #[must_use]
+    pub(crate) fn copied(
+        &mut self,
+        copy: Copied,
+        state: &mut NodeState,
+        storage: &Storage,
+        effects: &mut Effects,
+    ) -> Manifest {
+        let Copied {
+            directory,
+            last,
+            saved_max,
+            new_id,
+        } = copy;
         let known = state.history.last().map(|entry| entry.branch);
-        let branch = self.storage.branch().or(known).unwrap_or_default();
-        let salvaged = self.startup.salvaged.as_ref();
-        let last = salvaged.map_or(self.storage.appended(), |it| it.last);
+        let branch = storage.branch().or(known).unwrap_or_default();
         assert!(
-            tail.is_everything() || last > tail.after,
+            self.is_everything() || last > self.after,
             "M1: a tail has at least one record"
         );
-        let first = tail
-            .after
-            .next()
-            .max(self.storage.oldest())
-            .min(last.next());
-        effects.turnings.push(match tail.is_everything() {
+        let first = self.after.next().max(storage.oldest()).min(last.next());
+        effects.turnings.push(match self.is_everything() {
             true => HaEvent::Integrity(Integrity::StoreSetAside {
                 directory: directory.clone(),
-                is_needed: tail.state == TailState::Cut,
+                is_needed: self.state == TailState::Cut,
             }),
             false => HaEvent::SetAside {
                 directory: directory.clone(),
-                records: last.0 - tail.after.0,
+                records: last.0 - self.after.0,
                 branch,
             },
         });
@@ -150,54 +144,42 @@ impl Node {
             first,
             last,
             directory,
-            state: tail.state,
+            state: self.state,
         });
-        let saved_max = self.replication.as_ref().expect(PAIRED).pair.saved_max();
-        tail.dropped = drop_oldest(&mut state.set_aside, saved_max);
-        let dropped = tail.dropped.iter().cloned();
+        self.dropped = drop_oldest(&mut state.set_aside, saved_max);
+        let dropped = self.dropped.iter().cloned();
         effects
             .turnings
             .extend(dropped.map(|directory| HaEvent::Dropped { directory }));
-        let manifest = if tail.is_everything() {
+        if self.is_everything() {
             // Under its old id, an arbiter or the peer could still take it for a broker that holds everything.
             state.broker_id = new_id;
             state.mark = Mark::Out;
             state.history.clear();
-            self.checkpoint.level = Level::INITIAL;
             Manifest::default()
         } else {
-            self.storage.manifest_for_cut(tail.after)
-        };
-        self.write_state_with(manifest, Writer::Tail, effects);
+            storage.manifest_for_cut(self.after)
+        }
     }
 
     /// `node.state` lists the copy, so the journal may be cut.
-    pub(crate) fn tail_listed(&mut self, effects: &mut Effects) {
-        let tail = match &mut self.activation {
-            Stage::Rejoining(tail) => tail,
-            Stage::Ended => return,
-            _ => unreachable!("{REJOINING}"),
-        };
-        let dropped = std::mem::take(&mut tail.dropped).into_iter();
+    pub(crate) fn listed(&mut self, effects: &mut Effects) {
+        let dropped = std::mem::take(&mut self.dropped).into_iter();
         effects.disk.extend(dropped.map(Request::DropAside));
         effects.disk.push(Request::Cut {
-            segment: tail.segment,
-            offset: tail.offset,
+            segment: self.segment,
+            offset: self.offset,
         });
     }
+}
 
-    /// The journal has been cut: restarts the node.
-    pub(crate) fn tail_cut(&mut self, effects: &mut Effects) {
-        match self.activation {
-            Stage::Rejoining(_) => {
-                self.activation = Stage::Ended;
-                effects.doors.push(HostCommand::Again);
-            }
-            // Stopped meanwhile, or the cut was that of `clear_log`.
-            Stage::Ended => {}
-            _ => unreachable!("{REJOINING}"),
-        }
-    }
+/// Whether the log is known to have been a complete copy at `position`. A copy that starts after position 1 is complete
+/// only with the records that the peer's compaction had moved behind that start, and the log does not say where they end.
+/// A broker that wrote the next record itself had all of them.
+fn had_copied_all_at(position: Position, storage: &Storage, state: &NodeState) -> bool {
+    let next = state.history.iter().rfind(|it| it.first <= position.next());
+    storage.oldest() == Position(1)
+        || next.is_some_and(|entry| state.broker_id.has_entered(entry.branch))
 }
 
 /// Removes the oldest merged or unacknowledged tails beyond `saved_max`, and returns their directories. M7: an

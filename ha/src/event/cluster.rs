@@ -3,9 +3,6 @@
 
 use std::sync::Arc;
 
-use crate::effect::Effects;
-use crate::pair::HaEvent;
-
 /// A log event about a member of the cluster, or about the link to one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ClusterEvent {
@@ -24,10 +21,4 @@ pub enum ClusterEvent {
     },
     /// The node with this id has left the cluster.
     Left(Arc<str>),
-}
-
-impl ClusterEvent {
-    pub(super) fn log(self, effects: &mut Effects) {
-        effects.turnings.push(HaEvent::Cluster(self));
-    }
 }

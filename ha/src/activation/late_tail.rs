@@ -4,32 +4,40 @@
 //! The journal is not changed. A tail stays in its segment until that is released, and the list keeps a restart from
 //! copying it again.
 
+use std::collections::VecDeque;
+
 use hind_engine::notice::Notice;
 use hind_engine::storage::LateTail;
 use hind_engine::storage::request::Request;
 
 use crate::effect::Effects;
-use crate::identity::{SetAside, TailState};
-use crate::node::{IDENTIFIED, Node};
+use crate::identity::{NodeState, SetAside, TailState};
 
-impl Node {
+/// The late tails that the disk is copying, in order.
+#[derive(Debug, Default)]
+pub(crate) struct LateTails(VecDeque<LateTail>);
+
+impl LateTails {
     /// Asks for the copies. Call it before `SyncAll`, so that they are listed before `node.state` is next written.
-    pub(crate) fn copy_late_tails(&mut self, tails: Vec<LateTail>, effects: &mut Effects) {
+    pub fn copy(&mut self, tails: Vec<LateTail>, state: &NodeState, effects: &mut Effects) {
         for tail in tails {
-            let mut listed = self.identity.iter().flat_map(|state| &state.set_aside);
-            if !listed.any(|copy| contains(copy, &tail)) {
+            if !state.set_aside.iter().any(|copy| contains(copy, &tail)) {
                 effects.disk.push(Request::CopyAside(tail.segments.clone()));
-                self.late_tails.push_back(tail);
+                self.0.push_back(tail);
             }
         }
     }
 
     /// The disk has made the next copy, or could not. The start goes on in both cases.
-    pub(crate) fn late_tail_copied(&mut self, copy: Result<String, String>, effects: &mut Effects) {
-        let tail = self.late_tails.pop_front();
+    pub fn copied(
+        &mut self,
+        copy: Result<String, String>,
+        state: &mut NodeState,
+        effects: &mut Effects,
+    ) {
+        let tail = self.0.pop_front();
         let tail = tail.expect("each copy answers a request");
         if let Ok(directory) = &copy {
-            let state = self.identity.as_mut().expect(IDENTIFIED);
             state.set_aside.push(SetAside {
                 branch: tail.branch,
                 first: tail.first,

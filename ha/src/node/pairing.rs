@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A node as one broker of a replicated pair: it calls the pair's state machine and carries out its orders, and passes the
+//! peer's data to replication.
+
+use std::collections::VecDeque;
+
+use hind_engine::storage::record::BranchStart;
+use hind_engine::storage::{Branch, PeerSynced};
+use hind_model::time::Now;
+
+use super::{Node, PAIRED, Writer};
+use crate::activation::recovery::log_node_id;
+use crate::activation::stage::Stage;
+use crate::arbiter::Asked;
+use crate::effect::{Effects, HostCommand};
+use crate::event::{HaEvent, Integrity};
+use crate::identity::{IDENTIFIED, TailState};
+use crate::input::Input;
+use crate::pair::{Order, Pair, View};
+use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
+use crate::rejoin::TailCut;
+use crate::replication::{Replication, StreamEnd};
+
+impl Node {
+    /// Calls the pair's state machine, and carries out its orders.
+    pub(super) fn decide(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        act: impl FnOnce(&mut Pair, &mut View<'_>),
+    ) {
+        let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) else {
+            // No pair, or a timer or operator input before `node.state` is read.
+            return;
+        };
+        let was_new = state.is_new();
+        let (node_id, epoch) = (state.node_id, state.epoch);
+        let pair = replication.pair_mut();
+        pair.know_peer_synced(self.storage.peer_synced());
+        pair.know_store_level(self.storage.level());
+        let mut orders = Vec::new();
+        let mut view = View {
+            now: now.monotonic,
+            state,
+            end: self.storage.appended(),
+            highest_id: self.engine.state().highest_id(),
+            acknowledged: self.engine.gate().durable(),
+            orders: &mut orders,
+        };
+        act(pair, &mut view);
+        assert!(
+            state.epoch >= epoch || state.node_id != node_id,
+            "§2: the epoch never falls within one node id"
+        );
+        self.storage.allow_level(pair.replica_level());
+        self.engine.set_backup_state(pair.backup());
+        self.engine.set_epoch(state.epoch);
+        if let Some(topology) = pair.topology_update(state) {
+            effects.topology = Some(topology);
+        }
+        if was_new {
+            log_node_id(state, effects);
+        }
+        for order in orders {
+            self.carry_out(now, order, effects);
+        }
+    }
+
+    /// Handles an event on a link to another broker.
+    pub(super) fn peer(&mut self, now: Now, link: LinkId, event: PeerEvent, effects: &mut Effects) {
+        // Any member of the cluster can open a link, also to a broker without a pair.
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let Some(event) = replication.admit(link, event) else {
+            return;
+        };
+        let (storage, state) = (&mut self.storage, self.engine.state());
+        match event {
+            // M10: this broker is about to serve, or has stopped. The peer finds out which on the next link.
+            PeerEvent::Said(Message::Tail(_)) if !self.activation.serves() => {
+                self.hang_up(now, link, effects)
+            }
+            PeerEvent::Said(Message::Tail(tail)) => {
+                replication.on_merge_offer(link, tail, &mut self.engine, effects)
+            }
+            PeerEvent::Said(Message::Known(known)) => {
+                replication.on_known(known, state, &self.startup, effects)
+            }
+            PeerEvent::Said(Message::Rescue(item)) => {
+                match replication.on_merge_item(link, &item, effects) {
+                    true => self.apply_merge_items(now, effects),
+                    false => self.hang_up(now, link, effects),
+                }
+            }
+            PeerEvent::Said(Message::Merged(items)) => {
+                if let Some(left_out) = replication.on_merged(items, state, effects) {
+                    self.decide(now, effects, |pair, view| pair.merged(left_out, view));
+                }
+            }
+            PeerEvent::Said(Message::Durable(position)) => {
+                let epoch = self.identity.as_ref().expect(IDENTIFIED).epoch;
+                replication.on_durable(PeerSynced { epoch, position }, storage);
+                self.decide(now, effects, |pair, view| pair.replicated(position, view));
+            }
+            PeerEvent::Said(Message::Taken(bytes)) => replication.on_taken(bytes),
+            PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {
+                replication.read_for_peer(link, file, offset, effects);
+            }
+            PeerEvent::Said(Message::File(file, FileMessage::Fetch { offset, length })) => {
+                replication.read_for_repair(link, file, offset, length, effects);
+            }
+            PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
+                let (part, scrub) = ((file, offset), &mut self.scrub);
+                replication.on_peer_copy(now.monotonic, part, bytes, state, scrub, effects);
+            }
+            PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
+                match replication.on_body_piece(link, message, effects) {
+                    Some(message) => replication.receive(link, message, storage, effects),
+                    None => self.apply_merge_items(now, effects),
+                }
+            }
+            event => self.decide(now, effects, |pair, view| pair.peer(link, event, view)),
+        }
+    }
+
+    pub(super) fn apply_merge_items(&mut self, now: Now, effects: &mut Effects) {
+        if self.activation.serves() {
+            let replication = self.replication.as_mut().expect(PAIRED);
+            replication.apply_merge_items(now, &mut self.storage, &mut self.engine, effects);
+        }
+    }
+
+    /// The write of `node.state` that the pair ordered is durable.
+    pub(super) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
+        self.decide(now, effects, Pair::written);
+        for (link, event) in self.paired().take_behind_hello() {
+            self.peer(now, link, event, effects);
+        }
+    }
+
+    /// The journal is recovered: passes the queued link events to the pair, and starts it.
+    pub(super) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
+        self.activation = Stage::Standing;
+        effects.doors.push(HostCommand::Ajar);
+        for (link, event) in self.paired().take_early() {
+            self.peer(now, link, event, effects);
+        }
+        self.decide(now, effects, Pair::recovered);
+    }
+
+    fn carry_out(&mut self, now: Now, order: Order, effects: &mut Effects) {
+        match order {
+            Order::Peer(request) => effects.peers.push(request),
+            Order::Write => self.write_state(Writer::Pair, effects),
+            Order::Serve(branch) => {
+                self.activation = Stage::Arriving { branch };
+                self.serve_if_arrived(now, effects);
+            }
+            Order::GoOn(branch) => self.start_epoch(branch),
+            Order::Merge(tail) => self.paired().offer_merge(now.monotonic, tail, effects),
+            Order::Cut { after, tail } => {
+                let identity = self.identity.as_ref().expect(IDENTIFIED);
+                let (storage, state) = (&self.storage, self.engine.state());
+                let cut = TailCut::begin(after, tail, storage, state, identity, effects);
+                self.activation = Stage::Rejoining(cut);
+            }
+            Order::Clear => {
+                self.activation = Stage::Rejoining(TailCut::begin_all(TailState::Merged, effects))
+            }
+            Order::Feed(from) => {
+                let replication = self.replication.as_mut().expect(PAIRED);
+                let (storage, state) = (&mut self.storage, self.engine.state());
+                replication.feed_from(from, storage, state, &mut self.scrub, effects);
+            }
+            Order::EndFeed => {
+                let replication = self.replication.as_mut().expect(PAIRED);
+                replication.end_feed(&mut self.storage);
+            }
+            Order::Arbiter(at, question) => {
+                let pair = self.replication.as_ref().expect(PAIRED).pair();
+                let state = self.identity.as_ref().expect(IDENTIFIED);
+                effects.arbiter.push(Asked {
+                    at,
+                    node: state.node_id,
+                    broker: state.broker_id,
+                    electorate: pair.voter_set().clone(),
+                    question,
+                });
+            }
+            Order::Freeze => self.hold(now, effects, |it| it.set_handing_over(true)),
+            Order::Thaw => self.hold(now, effects, |it| it.set_handing_over(false)),
+            Order::Mute => {
+                let seen = self.engine.gate().durable();
+                self.hold(now, effects, |it| it.set_suspended(Some(seen)));
+            }
+            Order::Unmute => self.hold(now, effects, |it| it.set_suspended(None)),
+            Order::Cease => self.cease(now, effects),
+            Order::StartAgain => self.close_clients(now, true, effects),
+            Order::Stop => match self.activation {
+                Stage::Ceased => self.close_clients(now, false, effects),
+                _ => self.stop_alone(now, effects),
+            },
+            Order::Tell(event) => {
+                if event == HaEvent::Follows {
+                    // The broker may have adopted a node id just now.
+                    log_node_id(self.identity.as_ref().expect(IDENTIFIED), effects);
+                }
+                effects.turnings.push(event);
+            }
+        }
+    }
+
+    /// Closes a link, and reports it to the pair as lost.
+    pub(super) fn hang_up(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
+        effects.peers.push(PeerRequest::HangUp(link));
+        let lost = PeerEvent::Lost(Loss::Broken);
+        self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
+    }
+
+    /// Continues the journal in a new epoch, as sole.
+    fn start_epoch(&mut self, branch: Branch) {
+        let state = self.identity.as_ref().expect(IDENTIFIED);
+        assert!(
+            branch.epoch <= state.epoch,
+            "§2: an epoch is in node.state before its first record"
+        );
+        self.storage.start(BranchStart {
+            branch,
+            in_sync: vec![state.broker_id.0],
+            forced: false,
+        });
+    }
+
+    /// Freezes or thaws the node, and serves the input that is held back no longer.
+    fn hold(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        change: impl FnOnce(&mut Replication) -> VecDeque<Input>,
+    ) {
+        for input in change(self.paired()) {
+            self.serve(now, input, effects);
+        }
+    }
+
+    /// Stops serving for good. Commands that were held back are dropped.
+    fn cease(&mut self, now: Now, effects: &mut Effects) {
+        self.activation = Stage::Ceased;
+        for input in self.paired().take_frozen() {
+            self.client_input(now, input, effects);
+        }
+    }
+
+    /// The end of a turn of a broker that serves.
+    pub(super) fn finish_active(&mut self, now: Now, is_frozen: bool, effects: &mut Effects) {
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.release_deferred_deletes(self.storage.stored(), self.engine.state(), effects);
+        replication.confirm_merge(self.engine.gate().durable(), effects);
+        if replication.advance_feed(&mut self.storage, &self.scrub, effects) {
+            self.decide(now, effects, Pair::live);
+        }
+        if is_frozen && self.storage.stored() == self.storage.appended() {
+            self.decide(now, effects, Pair::drained);
+        }
+    }
+
+    /// The end of a turn of a broker that stands by.
+    pub(super) fn finish_replica(&mut self, now: Now, effects: &mut Effects) {
+        if let Some(link) = self.paired().unanswered_merge(now.monotonic) {
+            self.hang_up(now, link, effects);
+        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let (storage, engine) = (&mut self.storage, &mut self.engine);
+        match replication.advance_stream(self.work_budget, storage, engine, effects) {
+            Ok(()) => {}
+            Err(StreamEnd::Cleared) => self.restart(effects),
+            Err(StreamEnd::Rejected(link, error)) => {
+                let (peer, cause) = (replication.peer_address(), error.to_string());
+                Integrity::StreamRejected { peer, cause }.log(effects);
+                self.hang_up(now, link, effects);
+                let replication = self.replication.as_mut().expect(PAIRED);
+                replication.sync_stream_link(&mut self.storage);
+            }
+        }
+        self.engine.continue_following(self.storage.live());
+        if let Some(batch) = self.storage.take_batch() {
+            self.write_batch(batch, effects);
+        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.finish_stream(self.storage.stored(), self.engine.state(), effects);
+        self.serve_if_arrived(now, effects);
+    }
+
+    /// Serves as soon as everything received as a replica is stored.
+    fn serve_if_arrived(&mut self, now: Now, effects: &mut Effects) {
+        let replication = self.replication.as_mut().expect(PAIRED);
+        if let Stage::Arriving { branch } = self.activation
+            && replication.end_stream_if_stored(&self.storage, self.engine.state(), effects)
+        {
+            self.begin(now, branch, effects);
+        }
+    }
+
+    pub(super) fn paired(&mut self) -> &mut Replication {
+        self.replication.as_mut().expect(PAIRED)
+    }
+}

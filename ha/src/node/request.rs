@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Carries out the management requests that concern the node or the host, and not the engine.
+
+use hind_engine::management::facts::NodeRequest;
+use hind_model::time::Now;
+
+use super::Node;
+use crate::activation::scale_down;
+use crate::activation::stage::Stage;
+use crate::effect::{Effects, HostCommand};
+use crate::members::Own;
+
+impl Node {
+    pub(super) fn run_request(&mut self, request: NodeRequest, now: Now, effects: &mut Effects) {
+        let commands = &mut effects.doors;
+        let own = Own::new(self.identity.as_ref(), &self.engine);
+        match request {
+            NodeRequest::StartAcceptor(name) => commands.push(HostCommand::Start(name)),
+            NodeRequest::StopAcceptor(name) => commands.push(HostCommand::Stop(name)),
+            NodeRequest::StartLock(name) => commands.push(HostCommand::Lock(name, true)),
+            NodeRequest::StopLock(name) => commands.push(HostCommand::Lock(name, false)),
+            NodeRequest::Host(ticket, request) => {
+                commands.push(HostCommand::Manage(ticket, request))
+            }
+            NodeRequest::Outgoing(request) => commands.push(HostCommand::Outgoing(request)),
+            NodeRequest::Discover => self.update_searches(effects),
+            NodeRequest::ScaleDown(first) => self.scale_down(first.as_deref(), now, effects),
+            NodeRequest::ScaledDown(_) if !matches!(self.activation, Stage::Serving) => {}
+            NodeRequest::ScaledDown(end) if end.stops => self.stop(now, effects),
+            NodeRequest::ScaledDown(end) => {
+                let (storage, engine) = (&mut self.storage, &mut self.engine);
+                scale_down::reopen_if_due(&end, &self.settings, now, storage, engine, effects);
+            }
+            NodeRequest::FailOver => {
+                if let Some(store) = &mut self.store {
+                    store.enable_failover_on_shutdown();
+                }
+                self.stop(now, effects);
+            }
+            NodeRequest::FailOverOnShutdown(fails_over) => {
+                if let Some(store) = &mut self.store {
+                    store.set_failover_on_shutdown(fails_over);
+                }
+            }
+            NodeRequest::MeetInGroup(member, group) => {
+                self.membership
+                    .in_group(member, group, |membership, member| {
+                        membership.on_announcement(own, member, now.monotonic, effects)
+                    });
+            }
+            NodeRequest::Meet(member) => {
+                self.membership
+                    .on_announcement(own, member, now.monotonic, effects)
+            }
+        }
+    }
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What a node reports about itself: to its host, and in the answers to management queries.
+
+use std::sync::Arc;
+
+use hind_engine::management::facts::Backup;
+use hind_engine::management::query::{Answered, Availability, Standby};
+use hind_model::time::Instant;
+use hind_model::topology::ScaleDownGroups;
+
+use super::Node;
+use crate::activation::stage::Stage;
+use crate::pair::Role;
+use crate::status::{NodeStatus, PairStatus, Phase};
+
+impl Node {
+    /// The last time at which another broker was known to serve this node id, while this one is passive.
+    pub fn served_elsewhere(&self) -> Option<Instant> {
+        match &self.store {
+            Some(store) => store.held_elsewhere(),
+            None => self.replication.as_ref()?.pair().served_elsewhere(),
+        }
+    }
+
+    /// Whether the node may serve in a moment, so that a client should wait here.
+    pub fn may_serve_soon(&self) -> bool {
+        match (&self.activation, &self.store, &self.replication) {
+            (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
+            (Stage::Standing, _, Some(replication)) => replication.pair().may_take_over(),
+            _ => true,
+        }
+    }
+
+    /// The current status.
+    pub fn status(&self) -> NodeStatus {
+        let (phase, engine) = (self.phase(), self.engine.summary());
+        let replicated = self.replication.as_ref().map(|it| it.status(&self.storage));
+        let shared = self.store.as_ref().map(|store| PairStatus {
+            shares_store: true,
+            replica: match store.held_elsewhere() {
+                Some(_) => Backup::Waiting,
+                None => engine.backup,
+            },
+            ..PairStatus::default()
+        });
+        NodeStatus {
+            phase,
+            epoch: self.identity.as_ref().map_or(0, |identity| identity.epoch),
+            engine,
+            pair: replicated.or(shared),
+        }
+    }
+
+    /// Where clients and the peer reach this broker (`host:port`), if it belongs to a pair.
+    pub fn pair_address(&self) -> Option<&Arc<str>> {
+        let replicated = self.settings.pair.as_ref().map(|pair| &pair.address);
+        replicated.or_else(|| self.settings.store.as_ref()?.address.as_ref())
+    }
+
+    /// The scale-down groups of this node and the other members. They change only with the topology.
+    pub fn scale_down_groups(&self) -> ScaleDownGroups {
+        let mut groups = self.membership.groups().clone();
+        let scale_down = self.settings.cluster.scale_down.as_ref();
+        let own = scale_down.and_then(|it| it.group_name.clone());
+        if let (Some(group), Some(identity)) = (own, &self.identity) {
+            groups.insert(identity.node_id.to_string().into(), group);
+        }
+        Arc::new(groups)
+    }
+
+    /// Takes the answers to [`Input::Query`](crate::input::Input::Query). Every query gets exactly one.
+    pub fn take_answers(&mut self) -> impl Iterator<Item = Answered> {
+        self.queries.take_answers()
+    }
+
+    pub(super) fn availability(&self) -> Availability {
+        match self.activation {
+            Stage::Serving if self.is_running_jobs() => Availability::Active,
+            Stage::Serving => Availability::Suspended,
+            _ => Availability::Passive(self.standby()),
+        }
+    }
+
+    fn standby(&self) -> Standby {
+        let node_id = self.identity().map(|it| it.node_id.to_string());
+        let is_backup = match (&self.settings.store, &self.settings.pair) {
+            _ if self.activation.serves() => false,
+            (Some(store), _) => !store.primary,
+            // A primary is a backup while it follows its peer.
+            (None, Some(pair)) => {
+                let role = self.role();
+                !pair.primary || matches!(role, Some(Role::Joining { .. } | Role::Replica { .. }))
+            }
+            (None, None) => false,
+        };
+        Standby {
+            is_backup,
+            is_in_sync: matches!(self.role(), Some(Role::Replica { counted: true })),
+            node_id: node_id.unwrap_or_default().into(),
+            since: self.started_at,
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        match (&self.activation, self.role()) {
+            (Stage::Serving, Some(Role::Frozen { .. })) => Phase::Stopping,
+            (Stage::Serving, _) => Phase::Active,
+            (Stage::Standing, Some(Role::Starting | Role::Claiming)) => Phase::Starting,
+            (Stage::Standing | Stage::Rejoining(_), _) => Phase::Passive,
+            (Stage::AwaitingLock, _) => {
+                let waits = self.served_elsewhere().is_some() || !self.may_serve_soon();
+                if waits {
+                    Phase::Passive
+                } else {
+                    Phase::Starting
+                }
+            }
+            (
+                Stage::Stopping
+                | Stage::Ceased
+                | Stage::Parting { .. }
+                | Stage::Marking
+                | Stage::Ended,
+                _,
+            ) => Phase::Stopping,
+            _ => Phase::Starting,
+        }
+    }
+}

@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The lock of a shared store: what its file holds, and what a node and its host exchange about it.
+
+use std::sync::Arc;
+
+use hind_engine::storage::Level;
+use hind_model::time::Instant;
+
+/// Whether the last holder of a shared store's lock lets the backup take over.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum FailoverIntent {
+    /// No broker has served yet: the primary goes first.
+    #[default]
+    None,
+    /// Either broker may serve. A crash leaves this too.
+    Open,
+    /// The holder has stopped in order: the backup waits for the primary.
+    Kept,
+    /// The holder is about to release the lock, and the waiting broker may serve.
+    Leaving,
+}
+
+/// What the holder of a shared store's lock writes into the lock file.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Signature {
+    /// Whether the backup may take over.
+    pub legacy: FailoverIntent,
+    /// The node id.
+    pub node_id: Arc<str>,
+    /// The epoch in which it serves.
+    pub epoch: u64,
+    /// Where its clients reach it.
+    pub address: Option<Arc<str>>,
+}
+
+/// An event at the lock of a shared store.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum StoreEvent {
+    /// Another process held the lock at this time, with this signature.
+    Held(Instant, Signature),
+    /// This process has obtained the lock: the previous holder's signature, and the peer's status.
+    Locked(Signature, PeerStatus),
+    /// The peer has started or stopped while this broker serves.
+    Other(PeerStatus),
+    /// A [signature](StoreRequest::Sign) has been written.
+    Signed(FailoverIntent),
+    /// The lock was lost although this process did not release it, for this reason.
+    Lost(String),
+    /// The highest format level that the waiting peer has stated; `None` if it is absent, or states none.
+    OtherLevel(Option<Level>),
+}
+
+/// The status of the other broker of a shared store, as its lock shows it.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct PeerStatus {
+    /// Its address for clients, if it has ever run.
+    pub address: Option<Arc<str>>,
+    /// It runs, and waits for the lock.
+    pub waits: bool,
+}
+
+/// A request to the host about the lock of a shared store, carried out in order.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum StoreRequest {
+    /// Keep the lock, and open the store.
+    Open,
+    /// Release the lock, and request it again after a pause.
+    LetGo,
+    /// Write this signature, and report when it is written.
+    Sign(Signature),
+}
