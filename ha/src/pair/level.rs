@@ -40,6 +40,12 @@ impl Pair {
         self.store_level = level;
     }
 
+    /// Whether the broker at the other end of `link` can read this store's records. Level 2 has no kinds of its own, so
+    /// level 1 reads such a store too.
+    pub(super) fn reads_store(&self, link: LinkId) -> bool {
+        self.level_of(link).max(Level::INITIAL) >= self.store_level
+    }
+
     /// Leaves the `Join` of a peer that cannot read this store unanswered. The link stays open: the peer then waits, and
     /// neither dials again nor gives up any of its files.
     pub(super) fn refuse_join(&self, link: LinkId, view: &mut View<'_>) {

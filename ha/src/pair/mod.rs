@@ -403,9 +403,7 @@ impl Pair {
             Message::Recognized => self.on_recognized(link, view),
             // The sender has not introduced itself, or waits for `Recognized`.
             _ if self.partner != Some(link) => {}
-            Message::Join { .. } if self.level_of(link) < self.store_level => {
-                self.refuse_join(link, view)
-            }
+            Message::Join { .. } if !self.reads_store(link) => self.refuse_join(link, view),
             Message::Join { from } => self.on_join(from, view),
             Message::JoinAt { first } => self.on_join_at(first, view),
             Message::CountedIn { epoch } => self.on_counted_in(epoch, view),
