@@ -18,7 +18,8 @@ from typing import Any
 from support import raw_amqp, raw_core, raw_mqtt
 from support.broker import ACTIVE, PASSWORD, USER, Broker, free_offset, limit_time, wait_until
 from support.raw_mqtt import CONNACK, CONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, RawMqtt
-from support.raw_stomp import RawStomp
+from upgrade.clients import SECONDS, Stomp, commit_branch, is_retained, prepare_large_branch, retain
+from upgrade.journal import segments
 
 GOLDEN = Path(__file__).resolve().parents[2] / "golden"
 IN_SYNC = "AMQ221024"
@@ -31,8 +32,9 @@ Json = dict[str, Any]
 class Instance(Broker):
     """A broker with the golden configuration, whose one port serves every protocol."""
 
-    def __init__(self, program: Path, offset: int, role: str = "", peer_offset: int = 0) -> None:
-        pair = (GOLDEN / "pair.xml").read_text() if role else ""
+    def __init__(self, program: Path, offset: int, role: str = "", peer_offset: int = 0, node: str | None = None) -> None:
+        """It is a broker of a pair if it has a `role`, and a cluster node with these further settings if it has `node`."""
+        pair = (GOLDEN / "pair.xml").read_text() if role else "" if node is None else (GOLDEN / "cluster.xml").read_text() + node
         xml = (GOLDEN / "broker.xml").read_text().replace("@PAIR@", pair).replace("@ROLE@", role)
         xml = xml.replace("@PORT@", str(61616 + offset)).replace("@PEER_PORT@", str(61616 + peer_offset))
         super().__init__(program, ["--no-autotune"], offset=offset, configure=lambda _: xml)
@@ -63,31 +65,6 @@ class Instance(Broker):
                 shutil.copyfile(path, copy)
 
 
-class Stomp(RawStomp):
-    """A connection whose commands wait for their receipts."""
-
-    def __init__(self, port: int) -> None:
-        super().__init__(port, 30)
-        self.connect()
-        self.messages: list[tuple[dict[str, str], bytes]] = []
-
-    def command(self, name: str, headers: dict[str, str], body: str = "") -> None:
-        lines = "".join(f"{header}:{value}\n" for header, value in headers.items())
-        self.send(f"{name}\n{lines}receipt:1\n\n{body}\0")
-        while (frame := self.frame()) and frame.command == "MESSAGE":
-            self.messages.append(frame[1:])
-        assert frame and frame.command == "RECEIPT", frame
-
-    def put(self, queue: str, body: str, headers: dict[str, str] | None = None) -> None:
-        self.command("SEND", {"destination": queue, "destination-type": "ANYCAST", "persistent": "true"} | (headers or {}), body)
-
-    def subscribe(self, queue: str, ack: str = "client-individual") -> None:
-        self.command("SUBSCRIBE", {"id": queue, "destination": queue, "subscription-type": "ANYCAST", "ack": ack})
-
-    def message(self) -> tuple[dict[str, str], bytes]:
-        return self.messages.pop(0) if self.messages else self.expect("MESSAGE")[1:]
-
-
 class Writer:
     """Fills a broker, and collects the steps by which the test checks the result."""
 
@@ -99,17 +76,7 @@ class Writer:
     def connect(self, broker: Instance) -> None:
         self.broker, self.port = broker, broker.port()
         self.stomp = Stomp(self.port)
-        self.stomp.subscribe("answers", "auto")
-
-    def manage(self, resource: str, operation: str, *parameters: object) -> Any:
-        request = {"destination": "activemq.management", "reply-to": "answers"}
-        self.stomp.command("SEND", request | {"_AMQ_ResourceName": resource, "_AMQ_OperationName": operation}, json.dumps(parameters))
-        headers, body = self.stomp.message()
-        assert headers["_AMQ_OperationSucceeded"] == "true", (operation, body)
-        return json.loads(body)[0] if body else None
-
-    def create_queue(self, name: str, **options: object) -> None:
-        self.manage("broker", "createQueue", json.dumps({"name": name, "routing-type": "ANYCAST", "durable": True} | options))
+        self.manage, self.create_queue = self.stomp.manage, self.stomp.create_queue
 
     def lose_consumer(self, queue: str, count: int, acknowledged: list[str]) -> None:
         """Receives `count` messages, acknowledges some and drops the connection, which counts as a delivery of the others."""
@@ -241,11 +208,14 @@ def pages(writer: Writer) -> None:
     writer.expect_bodies("paged.purged", [])
 
 
+def branch_name(global_id: str) -> str:
+    """A branch as management names it."""
+    return base64.urlsafe_b64encode(b"branch" + global_id.encode() + bytes([7, 0, 0, 0])).decode()
+
+
 def xa_branches(writer: Writer) -> None:
     """One branch is committed, one is committed by an operator, and two stay in doubt."""
-    def name(global_id: str) -> str:
-        return base64.urlsafe_b64encode(b"branch" + global_id.encode() + bytes([7, 0, 0, 0])).decode()
-
+    name = branch_name
     writer.create_queue("xa.out")
     for global_id in ["committed", "heuristic", "to commit", "to roll back"]:
         writer.stomp.put("xa.in", f"taken by {global_id}")
@@ -391,6 +361,13 @@ def retained_and_wills(writer: Writer, level: int) -> None:
         expect_retained(writer, f"will/{client}", "offline")
 
 
+def raise_level(writer: Writer, level: int) -> None:
+    """A store stays at level 2 until it needs a record of a higher one."""
+    if level > 2:
+        writer.stomp.create_bridge("bridge")
+        writer.expect_result("broker", "getBridgeNames", [], ["bridge"])
+
+
 def write_single(program: Path, folder: Path, level: int) -> None:
     """A broker that was restarted once and then killed with clients connected."""
     with Instance(program, free_offset()) as broker:
@@ -404,12 +381,13 @@ def write_single(program: Path, folder: Path, level: int) -> None:
         for part in [stomp_messages, deliveries, pages, xa_branches, mqtt_sessions, mqtt_5_properties]:
             part(writer)
         retained_and_wills(writer, level)
+        raise_level(writer, level)
         broker.kill9()
         broker.save(folder / "single")
         writer.save(folder / "single.json")
 
 
-def write_pair(program: Path, folder: Path) -> None:
+def write_pair(program: Path, folder: Path, level: int) -> None:
     """A pair that was split by a forced activation, has merged, and was stopped backup first."""
     def fill(writer: Writer, label: str) -> list[str]:
         bodies = [f"{label} {number} " + "." * 200 for number in range(4)]
@@ -422,6 +400,8 @@ def write_pair(program: Path, folder: Path) -> None:
     with Instance(program, first, "primary", second) as primary, Instance(program, second, "backup", first) as backup:
         writer = Writer(primary)
         node_id = writer.manage("broker", "getNodeID")
+        primary.wait_for(IN_SYNC, 0)
+        raise_level(writer, level)
         common = fill(writer, "common")
         backup.kill9()
         of_primary = fill(writer, "primary")
@@ -445,6 +425,63 @@ def write_pair(program: Path, folder: Path) -> None:
         writer.save(folder / "pair.json", node_id=node_id)
 
 
+def cluster_state(node: Instance, member: Instance) -> None:
+    """Remote bindings, a group, deletions of retained messages, a connector and a bridge."""
+    with Stomp(node.port()) as here, Stomp(member.port()) as there:
+        for address, routing in [("news", "MULTICAST"), ("grouped", "ANYCAST")]:
+            here.manage("broker", "createAddress", address, routing)
+        there.create_subscription("daily", "news")
+        there.create_subscription("red", "news", **{"filter-string": "colour = 'red'"})
+        there.create_subscription("gone", "news")
+        there.create_queue("grouped")
+        here.wait_for_binding("grouped", "grouped")
+        there.manage("broker", "destroyQueue", "gone")
+        here.wait_for_binding("news", "gone", is_bound=False)
+        here.put("grouped", "the first of its group", {"JMSXGroupID": "g"})
+        here.create_bridge("bridge")
+    for topic, deleter in [("own", node), ("foreign", member)]:
+        for payload in ["to be deleted", ""]:
+            retain(deleter.port(), topic, payload)
+            wait_until(lambda: is_retained(node.port(), topic) == bool(payload), SECONDS, topic, pause=0.05)  # noqa: B023
+
+
+def large_transactions(node: Instance) -> None:
+    """A large commit, and large XA branches that are committed, ended by an operator either way, and in doubt."""
+    with Stomp(node.port()) as client:
+        client.create_wide_address("wide")
+        client.begin_large_commit("wide", 3)
+        client.expect("RECEIPT")
+        for name in ["committed", "forced", "undone", "in doubt"]:
+            client.put("taken", f"taken by {name}")
+        for name in ["committed", "forced", "undone", "in doubt"]:
+            prepare_large_branch(node.port(), name, "wide", "taken")
+        commit_branch(node.port(), "committed")
+        assert client.manage("broker", "commitPreparedTransaction", branch_name("forced"))
+        assert client.manage("broker", "rollbackPreparedTransaction", branch_name("undone"))
+
+
+def write_cluster(program: Path, folder: Path) -> None:
+    """A killed node of a cluster of three, and a node that has scaled down to the third."""
+    decides = '<grouping-handler name="g"><type>LOCAL</type><address>grouped</address></grouping-handler>'
+    departs = "<ha-policy><primary-only><scale-down><connectors><connector-ref>peer</connector-ref></connectors></scale-down></primary-only></ha-policy>"
+    first, second, third = free_offset(), free_offset(), free_offset()
+    with (Instance(program, first, "", second, decides) as node, Instance(program, second, "", first, "") as member,
+          Instance(program, third, "", second, departs) as departed):
+        with Stomp(node.port()) as here, Stomp(departed.port()) as there:
+            here.manage("broker", "createAddress", "leaving", "MULTICAST")
+            there.create_subscription("leaving", "leaving")
+            here.wait_for_binding("leaving", "leaving")
+        cluster_state(node, member)
+        large_transactions(node)
+        assert departed.stop() == 0
+        target = Stomp(member.port()).manage("broker", "getNodeID")
+        # Both forms of the entry end with a space and the target's id.
+        wait_until(lambda: any(f" {target}".encode() in it for it in segments(node.instance / "data")), SECONDS, "the redirect")
+        node.kill9()
+        node.save(folder / "node")
+        departed.save(folder / "departed")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -452,11 +489,18 @@ def main() -> None:
     parser.add_argument("--into", type=Path, help="a new folder (default: conformance/golden/level-LEVEL)")
     options = parser.parse_args()
     folder = options.into or GOLDEN / f"level-{options.level}"
-    if (folder / "single").exists():
-        parser.error(f"{folder} has data already. Golden data is never rewritten; name another folder with --into.")
+    writers: dict[str, Callable[[], None]] = {
+        "single": lambda: write_single(options.hind, folder, options.level),
+        "primary": lambda: write_pair(options.hind, folder, options.level),
+    }
+    if options.level > 1:
+        writers["node"] = lambda: write_cluster(options.hind, folder)
+    missing = [write for name, write in writers.items() if not (folder / name).exists()]
+    if not missing:
+        parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")
     limit_time(300)
-    write_single(options.hind, folder, options.level)
-    write_pair(options.hind, folder)
+    for write in missing:
+        write()
 
 
 if __name__ == "__main__":

@@ -189,6 +189,12 @@ fn every_frame_that_level_2_adds_has_its_golden_bytes() {
 }
 
 #[test]
+fn the_announcement_of_level_3_has_its_golden_bytes() {
+    let messages = vec![("level", Message::Level(Level(3)))];
+    assert_eq!(check_frames(3, messages), [15].into());
+}
+
+#[test]
 fn the_greeting_and_its_answers_have_their_golden_bytes() {
     let golden = golden(1);
     let greeting = Greeting {
