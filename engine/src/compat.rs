@@ -289,3 +289,25 @@ mod unclustered {
         }
     }
 }
+
+/// Declares a struct whose `released` fields are public, as in 0.2.0, and yet are changed only by its own module.
+///
+/// They are private in the build of the unit tests, so that build fails if another module of the engine touches one.
+macro_rules! with_released_fields {
+    (
+        $(#[$attribute:meta])*
+        pub struct $name:ident {
+            released { $($(#[$doc:meta])* $field:ident: $type:ty,)* }
+            $($others:tt)*
+        }
+    ) => {
+        $(#[$attribute])*
+        #[cfg(not(test))]
+        pub struct $name { $($(#[$doc])* pub $field: $type,)* $($others)* }
+
+        $(#[$attribute])*
+        #[cfg(test)]
+        pub struct $name { $($field: $type,)* $($others)* }
+    };
+}
+pub(crate) use with_released_fields;

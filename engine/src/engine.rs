@@ -1,6 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine: owns the subsystems and passes each input to the one that handles it.
 
+/// Lends an engine's parts to a [`Router`](crate::routing::Router). A method would borrow the other subsystems too.
+macro_rules! router {
+    ($engine:ident) => {
+        crate::routing::Router {
+            cx: &mut $engine.cx,
+            pages: &mut $engine.pages,
+            cluster: &mut $engine.cluster,
+            own: &mut $engine.routing,
+        }
+    };
+}
+
+/// Lends an engine's subsystems to a management call.
+macro_rules! managed {
+    ($engine:ident) => {
+        crate::management::Managed {
+            router: router!($engine),
+            flow: &mut $engine.flow,
+            purges: &mut $engine.purges,
+            deployment: &mut $engine.deployment,
+            deletions: &mut $engine.deletions,
+            transactions: &mut $engine.transactions,
+            bridges: &mut $engine.bridges,
+        }
+    };
+}
+
 mod api;
 mod compaction;
 mod connection;
@@ -26,24 +53,27 @@ use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, TransactionId
 use hind_model::terminus::TerminusCommand;
 
 use crate::bridge::Bridges;
+use crate::cluster::Cluster;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::{close_consumer, make_exclusive};
 use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
+use crate::flow_control::FlowControl;
 use crate::gate::{Gate, Held};
 use crate::large_message::{LargeMessages, delete_large, find_large_files};
 use crate::management::Management;
 use crate::management::facts::NodeRequest;
 use crate::mqtt_session::MqttSessions;
 use crate::mqtt_session::attach::restart_client_sessions;
-use crate::paging::Depager;
 use crate::paging::store::make_visible;
+use crate::paging::{Depager, PageStore};
 use crate::queue::Queue;
-use crate::routing::Router;
-use crate::routing::advisory;
-use crate::routing::cluster::grouping_handler::start_grouping;
+use crate::queue_operation::Purges;
+use crate::routing::RoutingState;
 use crate::routing::cluster::members::restore_members;
+use crate::routing::delete_address::AddressDeletions;
+use crate::routing::deploy::Deployment;
 use crate::scale_down::ScaleDowns;
 use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
@@ -73,8 +103,15 @@ pub use deferred::command_size;
 /// gate for the last position that the client has caused.
 #[derive(Debug)]
 pub struct Engine {
-    router: Router,
+    cx: Context,
+    routing: RoutingState,
+    pages: PageStore,
     depager: Depager,
+    flow: FlowControl,
+    purges: Purges,
+    cluster: Cluster,
+    deployment: Deployment,
+    deletions: AddressDeletions,
     consumers: Consumers,
     large: LargeMessages,
     transactions: Transactions,
@@ -105,8 +142,15 @@ impl Engine {
     pub fn clustered(settings: ClusteredSettings, seed: u64) -> Self {
         Self {
             management: Management::new(&settings.management),
-            router: Router::new(Context::new(settings, seed)),
+            routing: RoutingState::new(settings.wildcard),
+            cluster: Cluster::new(settings.wildcard),
+            cx: Context::new(settings, seed),
+            pages: PageStore::default(),
             depager: Depager::default(),
+            flow: FlowControl::default(),
+            purges: Purges::default(),
+            deployment: Deployment::default(),
+            deletions: AddressDeletions::default(),
             consumers: Consumers::default(),
             large: LargeMessages::default(),
             transactions: Transactions::default(),
@@ -126,33 +170,32 @@ impl Engine {
 
     /// Applies a record that was read from the journal.
     pub fn replay(&mut self, record: &Record, live: &mut Liveness) {
-        self.router.cx.state.apply(record, live);
+        self.cx.state.apply(record, live);
     }
 
     /// Applies a record from the active broker. It may leave work for [`Engine::continue_following`].
     pub fn follow(&mut self, record: &Record, live: &mut Liveness) {
-        self.router.cx.state.is_replica = true;
-        self.replay(record, live);
+        self.cx.state.follow(record, live);
     }
 
     /// Whether [`Engine::follow`] has left work.
     pub fn has_following_work(&self) -> bool {
-        self.router.cx.state.has_deleted_backlog()
+        self.cx.state.has_deleted_backlog()
     }
 
     /// Does one turn's share of the work that [`Engine::follow`] has left: frees messages of deleted queues.
     pub fn continue_following(&mut self, live: &mut Liveness) {
-        self.router.cx.state.clear_deleted_backlog(live);
+        self.cx.state.clear_deleted_backlog(live);
     }
 
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
-        self.router.cx.state.restore_bindings(removed, |_| None);
+        self.cx.state.restore_bindings(removed, |_| None);
     }
 
     /// Call after the last record was replayed: drops records that refer to deleted resources.
     pub fn replayed(&mut self, live: &mut Liveness) {
-        self.router.cx.state.remove_orphans(live);
+        self.cx.state.remove_orphans(live);
     }
 
     /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues
@@ -162,62 +205,60 @@ impl Engine {
     }
 
     fn start_serving(&mut self, durable: Position, turn: &mut Turn<'_>) {
-        self.router.cx.gate.open_to(durable);
+        self.cx.gate.open_to(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
-        let cx = &mut self.router.cx;
+        let cx = &mut self.cx;
         cx.resume_ids();
         cx.state.refresh_address_settings();
-        find_large_files(cx, turn);
+        find_large_files(&mut cx.state, turn);
         cx.state.recount();
         cx.state.reserve_acknowledged();
         cx.state.release_all(turn.now.wall);
-        self.router.pages.start_paging(cx, turn);
+        self.pages.start_paging(cx, turn);
         for queue in Vec::from_iter(cx.state.queues.by_id().map(Queue::id)) {
             cx.set_alarm(queue);
             // A last-value queue may still hold messages that were replaced before the restart.
             let found = cx.state.queues.get(queue);
-            if found.is_some_and(|queue| queue.options.last_value) {
+            if found.is_some_and(|queue| queue.options().last_value) {
                 cx.mark_dirty(queue);
             }
         }
         restart_client_sessions(cx, turn);
-        self.consumers.resume_copies(cx);
-        self.router.delete_temporary_addresses(turn);
-        self.router.cx.settings = self.router.cx.state.settings();
-        restore_members(&mut self.router, turn);
-        start_grouping(&mut self.router, turn);
-        self.router.deploy_all(turn);
-        self.transactions
-            .large_commits
-            .resume(&mut self.router.cx, true);
-        self.bridges.start(&mut self.router, turn);
+        self.consumers.resume_copies(&cx.state);
+        router!(self).delete_temporary_addresses(turn);
+        self.cx.settings = self.cx.state.settings();
+        restore_members(&mut router!(self), turn);
+        self.cluster.start_grouping(&mut self.cx, turn);
+        self.deployment.deploy_all(&mut router!(self), turn);
+        self.transactions.large_commits.resume(&mut self.cx, true);
+        self.bridges.start(&mut router!(self), turn);
         self.deploy_bridges(turn);
-        self.scans.start(&self.router, turn.now.monotonic);
-        let facts = &self.router.cx.settings.management;
+        self.scans.start(&self.cx.settings, turn.now.monotonic);
+        let facts = &self.cx.settings.management;
         self.management.sampler.start(facts, turn.now.monotonic);
     }
 
     /// Handles a client's command: now, or in a later turn if the work budget has ended.
     pub fn command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
-        if self.failed || !self.router.cx.clients.contains_key(from) {
+        if self.failed || !self.cx.clients.contains_key(from) {
             return;
         }
-        match self.deferred.must_wait(&self.router.cx, from) {
+        match self.deferred.must_wait(&self.cx, from) {
             true => self.deferred.push(from, command),
             false => self.execute(from, command, turn),
         }
     }
 
     fn execute(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
-        let before = self.router.cx.state.work.done();
-        self.router.cx.spend(1);
-        if self.router.cx.settings.cluster.grouping.is_none() {
+        let before = self.cx.state.work.done();
+        self.cx.spend(1);
+        if self.cx.settings.cluster.grouping.is_none() {
             self.dispatch_command(from, command, turn);
         } else if let Some(command) = self.await_group(from, command, turn) {
             self.dispatch_command(from, command, turn);
         }
-        let work = &self.router.cx.state.work;
+        let work = &self.cx.state.work;
         let excess = (work.done() - before).saturating_sub(work.budget());
         if excess > 0 {
             self.deferred.add_debt(from, excess);
@@ -225,8 +266,8 @@ impl Engine {
     }
 
     fn dispatch_command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
-        if self.router.cx.settings.audit.base || self.router.cx.settings.audit.resource {
-            self.router.cx.audit_command(from, &command, turn);
+        if self.cx.settings.audit.base || self.cx.settings.audit.resource {
+            self.cx.audit_command(from, &command, turn);
         }
         match command {
             Command::Session(
@@ -251,41 +292,47 @@ impl Engine {
             Command::Send(_, send) if self.scale_downs.ignores(&send) => {}
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => {
-                self.large.upload(&mut self.router, from, id, command, turn)
+                self.large
+                    .upload(&mut router!(self), &mut self.flow, from, id, command, turn)
             }
             Command::Download(id, command) => {
-                self.large
-                    .download(&mut self.router.cx, from, id, command, turn)
+                self.large.download(&mut self.cx, from, id, command, turn)
             }
             Command::Consumer(id, command) => self.consumer_command(from, id, command, turn),
             Command::Terminus(id, command) => self.terminus_command((from, id), command, turn),
             Command::Transaction(id, command) => self.transaction_command(from, id, command, turn),
-            Command::Xa(session, command, ticket) => {
-                self.transactions
-                    .xa(&mut self.router, from, session, command, ticket, turn)
-            }
+            Command::Xa(session, command, ticket) => self.transactions.xa(
+                &mut router!(self),
+                &self.flow,
+                (from, session),
+                command,
+                ticket,
+                turn,
+            ),
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::MeetInGroup(member, group) => {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
             }
             Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
             Command::Advisory(command) => {
-                advisory::advisory_command(&mut self.router, from, command, turn)
+                self.routing
+                    .advisories
+                    .handle(&mut self.cx, &mut self.pages, from, command, turn)
             }
             Command::Resource(session, resource, ticket) => {
-                self.router.resource(from, session, &resource, ticket, turn)
+                router!(self).resource(&mut self.deletions, from, session, &resource, ticket, turn)
             }
         }
     }
 
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
-        self.router.cx.gate.open_to(position);
+        self.cx.gate.open_to(position);
         self.metered(jobs::GATE, |engine| engine.release_held(turn));
     }
 
     fn release_held(&mut self, turn: &mut Turn<'_>) {
-        let cx = &mut self.router.cx;
+        let cx = &mut self.cx;
         while !cx.is_exhausted()
             && let Some(held) = cx.gate.release()
         {
@@ -298,7 +345,7 @@ impl Engine {
                     self.consumers.activate_consumer(cx, key, queue, turn)
                 }
                 Held::Flush(key, ticket) => self.consumers.begin_flush(cx, key, ticket),
-                Held::LargeMessage(body) => delete_large(cx, body, turn),
+                Held::LargeMessage(body) => delete_large(&cx.state, body, turn),
             }
         }
         cx.gate.pause();
@@ -307,18 +354,18 @@ impl Engine {
     /// Reports a disk failure: nothing more is acknowledged or delivered.
     pub fn storage_failed(&mut self, turn: &mut Turn<'_>) {
         self.failed = true;
-        self.router.cx.gate.shut_for_ever();
+        self.cx.gate.shut_for_ever();
         self.stop(turn);
     }
 
     /// Addresses, queues and messages.
     pub fn state(&self) -> &State {
-        &self.router.cx.state
+        &self.cx.state
     }
 
     /// The effects that wait for durability.
     pub fn gate(&self) -> &Gate {
-        &self.router.cx.gate
+        &self.cx.gate
     }
 
     fn mqtt_command(
@@ -335,8 +382,14 @@ impl Engine {
                 .deferred
                 .repeat(from, Command::ClientSession(id, command));
         }
-        self.mqtt_sessions
-            .client_session(&mut self.router, from, id, command, turn);
+        self.mqtt_sessions.client_session(
+            &mut router!(self),
+            &mut self.flow,
+            &mut self.purges,
+            (from, id),
+            command,
+            turn,
+        );
     }
 
     fn consumer_command(
@@ -346,37 +399,35 @@ impl Engine {
         command: ConsumerCommand,
         turn: &mut Turn<'_>,
     ) {
-        let (router, consumers) = (&mut self.router, &mut self.consumers);
+        let (router, consumers) = (&mut router!(self), &mut self.consumers);
         match command {
             ConsumerCommand::Open(open) => consumers.open_consumer(router, from, id, &open, turn),
             ConsumerCommand::Reopen(open) => {
-                consumers.reopen_consumer(&mut router.cx, from, id, &open, turn)
+                consumers.reopen_consumer(router.cx, from, id, &open, turn)
             }
             ConsumerCommand::Credit(credit) => {
-                consumers.add_credit(&mut router.cx, from, id, credit, turn)
+                consumers.add_credit(router.cx, from, id, credit, turn)
             }
             ConsumerCommand::SetCredit(credit) => {
-                consumers.set_credit(&mut router.cx, from, id, credit, turn)
+                consumers.set_credit(router.cx, from, id, credit, turn)
             }
             ConsumerCommand::Flush(ticket) => {
-                consumers.flush_consumer(&mut router.cx, from, id, ticket, turn)
+                consumers.flush_consumer(router.cx, from, id, ticket, turn)
             }
             ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
             ConsumerCommand::Reject(reject) => {
                 let result = try_reject(router, (from, id), &reject, turn);
                 router.cx.answer(from, reject.ticket, result, turn);
             }
-            ConsumerCommand::Exclusive => make_exclusive(&mut router.cx, (from, id)),
-            ConsumerCommand::KeepOnRollback => keep_on_rollback(&mut router.cx, (from, id)),
+            ConsumerCommand::Exclusive => make_exclusive(router.cx, (from, id)),
+            ConsumerCommand::KeepOnRollback => keep_on_rollback(router.cx, (from, id)),
             ConsumerCommand::CountAttempt(delivery) => {
-                count_attempt(&mut router.cx, (from, id), delivery)
+                count_attempt(router.cx, (from, id), delivery)
             }
-            ConsumerCommand::Decline(delivery) => {
-                decline_delivery(&mut router.cx, from, id, delivery)
-            }
-            ConsumerCommand::SettleByDelivery => settle_by_delivery(&mut router.cx, (from, id)),
+            ConsumerCommand::Decline(delivery) => decline_delivery(router.cx, from, id, delivery),
+            ConsumerCommand::SettleByDelivery => settle_by_delivery(router.cx, (from, id)),
             ConsumerCommand::Close(ticket) => {
-                close_consumer(router, (from, id), false, turn);
+                close_consumer(router, &mut self.purges, (from, id), false, turn);
                 router.cx.answer(from, ticket, Ok(()), turn);
             }
         }
@@ -386,15 +437,15 @@ impl Engine {
     fn settle(&mut self, from: ConnectionId, id: ConsumerId, settle: Settle, turn: &mut Turn<'_>) {
         let result = match settle.transaction {
             Some(transaction) => self.transactions.settle_in_transaction(
-                &mut self.router,
+                &mut router!(self),
                 (from, id),
                 transaction,
                 settle,
                 turn,
             ),
-            None => try_settle(&mut self.router, from, id, settle, turn),
+            None => try_settle(&mut router!(self), from, id, settle, turn),
         };
-        self.router.cx.answer(from, settle.ticket, result, turn);
+        self.cx.answer(from, settle.ticket, result, turn);
     }
 
     /// Handles a command for the terminus of a link.
@@ -404,17 +455,26 @@ impl Engine {
         command: TerminusCommand,
         turn: &mut Turn<'_>,
     ) {
-        let (router, termini) = (&mut self.router, &mut self.termini);
+        let (router, termini) = (&mut router!(self), &mut self.termini);
         match command {
-            TerminusCommand::Attach(attach) => {
-                termini.attach_terminus(router, &mut self.consumers, link, &attach, turn)
-            }
+            TerminusCommand::Attach(attach) => termini.attach_terminus(
+                router,
+                &mut self.purges,
+                &mut self.consumers,
+                link,
+                &attach,
+                turn,
+            ),
             TerminusCommand::Send(session, tag, send) => {
                 self.send_to_target(link, session, tag, *send, turn)
             }
             TerminusCommand::Settle(tag) => termini.settle(link, &tag),
-            TerminusCommand::Detach { closed: true } => termini.close_terminus(router, link, turn),
-            TerminusCommand::Detach { closed: false } => termini.suspend(router, link, false, turn),
+            TerminusCommand::Detach { closed: true } => {
+                termini.close_terminus(router, &mut self.purges, link, turn)
+            }
+            TerminusCommand::Detach { closed: false } => {
+                termini.suspend(router, &mut self.purges, link, false, turn)
+            }
         }
     }
 
@@ -425,23 +485,23 @@ impl Engine {
         command: TransactionCommand,
         turn: &mut Turn<'_>,
     ) {
-        let (router, transactions) = (&mut self.router, &mut self.transactions);
+        let (router, transactions) = (&mut router!(self), &mut self.transactions);
         let timeout = Some(router.cx.settings.transaction_timeout);
         match command {
             TransactionCommand::Begin(session) => {
-                transactions.begin(&mut router.cx, from, id, session, timeout, turn)
+                transactions.begin(router.cx, from, id, session, timeout, turn)
             }
             TransactionCommand::BeginUntimed(session) => {
-                transactions.begin(&mut router.cx, from, id, session, None, turn)
+                transactions.begin(router.cx, from, id, session, None, turn)
             }
             TransactionCommand::Fail(why) => {
-                transactions.fail_transaction(&mut router.cx, from, id, why)
+                transactions.fail_transaction(router.cx, from, id, why)
             }
             TransactionCommand::Withdraw(deliveries) => {
-                withdraw_deliveries(&mut router.cx, from, id, &deliveries)
+                withdraw_deliveries(router.cx, from, id, &deliveries)
             }
             TransactionCommand::Commit(ticket) => {
-                transactions.commit_transaction(router, from, id, ticket, turn)
+                transactions.commit_transaction(router, &self.flow, from, id, ticket, turn)
             }
             TransactionCommand::Rollback(ticket) => {
                 transactions.rollback_transaction(router, from, id, ticket, turn)

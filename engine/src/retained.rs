@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::name::{WildcardSyntax, split_fqqn};
+use hind_model::event::Refusal;
 use hind_model::id::MessageId;
 use hind_model::message::Message;
 
@@ -13,6 +14,10 @@ use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
 use crate::id_map::IdMap;
 use crate::storage::record::MessageRecord;
+
+/// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
+/// would mistake a client's messages there for its own.
+pub(crate) const RESERVED: &str = "$sys.mqtt.";
 
 /// The retained messages, at most one per address. They are in the journal even if they were not sent as durable.
 ///
@@ -143,6 +148,19 @@ impl Retained {
             .filter(|message| message.expiration != 0);
         assert_eq!(self.expiring.len(), expiring.count(), "retained: expiring");
         assert_eq!(self.memory, memory, "retained: ledger");
+    }
+
+    /// Checks the limit on the bytes of retained messages, which stay in memory and are never paged.
+    pub(crate) fn admit(&self, message: &Message, bytes_max: u64) -> Result<(), Refusal> {
+        let replaced = self
+            .of(split_fqqn(&message.address).0)
+            .map_or(0, |one| one.size());
+        let bytes = self.memory().bytes.saturating_sub(replaced);
+        let is_removal = message.body.is_empty();
+        if !is_removal && bytes + message.size() > bytes_max {
+            return Err(Refusal::LimitReached("bytes of retained messages"));
+        }
+        Ok(())
     }
 }
 

@@ -2,6 +2,7 @@
 //! All durable state, and the only way to change it: [`State::apply`]. The active broker, recovery and a backup apply the same
 //! records, so they reach the same state.
 
+mod accessors;
 mod arriving;
 pub(crate) mod cluster_entries;
 pub(crate) mod commit_part;
@@ -30,6 +31,7 @@ use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
 use crate::body_references::References;
 use crate::client_session::ClientSessions;
+use crate::compat::with_released_fields;
 use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::session::bridge_id_cache::{self, is_bridge_cache};
@@ -51,69 +53,73 @@ pub use queues::Queues;
 use remote_bindings::StoredBindings;
 use settings::MergedSettings;
 
-/// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
-/// and counters.
-///
-/// *Invariants*: a message is in `logged` exactly if its record is live in the log; it lists exactly the durable
-/// queues it is on or, while it is in `arriving`, has yet to be put on.
-#[derive(Debug)]
-pub struct State {
-    /// The effective settings: the configuration with the run-time settings applied.
-    pub(crate) settings: Arc<ClusteredSettings>,
-    /// The configuration alone.
-    pub(crate) configured: Arc<ClusteredSettings>,
-    /// The merged settings that addresses share.
-    merged_settings: MergedSettings,
-    /// The settings that operators have created through management.
-    pub made: RuntimeSettings,
-    /// Addresses.
-    pub addresses: Addresses,
-    /// Queues.
-    pub queues: Queues,
-    /// Duplicate ids.
-    pub duplicates: DuplicateIdCaches,
-    /// Ids below this one are reserved: they may have been used even if nothing in the log shows them.
-    pub id_counter: u64,
-    highest_id: u64,
-    /// The start of the current epoch.
-    pub branch: Option<BranchStart>,
-    logged: Logged,
-    arriving: BTreeMap<MessageId, Arriving>,
-    /// The reference counts of large bodies.
-    pub large: References,
-    /// Pages.
-    pub pages: Pages,
-    /// Retained messages.
-    pub retained: Retained,
-    /// Client sessions.
-    pub client_sessions: ClientSessions,
-    /// Prepared branches of distributed transactions.
-    pub prepared: PreparedBranches,
-    /// The bindings of other nodes that must be known right after a start.
-    pub(crate) remote_bindings: StoredBindings,
-    /// What the node stores about other brokers.
-    pub(crate) cluster_entries: ClusterEntries,
-    /// The progress of the last merge.
-    pub merged: Option<MergedRecord>,
-    /// The memory of all messages, once `counting` is set.
-    pub(crate) memory: Ledger,
-    /// The part of it that depaged messages take.
-    pub(crate) from_pages: Ledger,
-    /// Whether memory is accounted. It is not during replay.
-    pub(crate) counting: bool,
-    /// The records come from the active broker, and this one has turns in which to clear deleted queues.
-    pub(crate) is_replica: bool,
-    /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
-    /// those that depend on it.
-    unnamed: BTreeSet<QueueId>,
-    /// Deleted queues that still have messages in memory.
-    pub(crate) deleted_queues: BTreeMap<QueueId, Box<Queue>>,
-    /// Queues whose address's record has not come yet, for the same reason.
-    unbound: BTreeMap<AddressId, Vec<QueueId>>,
-    /// The addresses after this one still have the settings from before a change.
-    stale_after: Option<AddressId>,
-    /// The work of all subsystems. It is counted here because most of it changes this state.
-    pub(crate) work: Work,
+with_released_fields! {
+    /// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
+    /// and counters.
+    ///
+    /// *Invariants*: a message is in `logged` exactly if its record is live in the log; it lists exactly the durable
+    /// queues it is on or, while it is in `arriving`, has yet to be put on.
+    #[derive(Debug)]
+    pub struct State {
+        released {
+            /// The settings that operators have created through management.
+            made: RuntimeSettings,
+            /// Duplicate ids.
+            duplicates: DuplicateIdCaches,
+            /// Ids below this one are reserved: they may have been used even if nothing in the log shows them.
+            id_counter: u64,
+            /// The start of the current epoch.
+            branch: Option<BranchStart>,
+            /// Retained messages.
+            retained: Retained,
+            /// Prepared branches of distributed transactions.
+            prepared: PreparedBranches,
+            /// The progress of the last merge.
+            merged: Option<MergedRecord>,
+        }
+        /// The effective settings: the configuration with the run-time settings applied.
+        settings: Arc<ClusteredSettings>,
+        /// The configuration alone.
+        configured: Arc<ClusteredSettings>,
+        /// The merged settings that addresses share.
+        merged_settings: MergedSettings,
+        /// Addresses.
+        pub addresses: Addresses,
+        /// Queues.
+        pub queues: Queues,
+        highest_id: u64,
+        logged: Logged,
+        arriving: BTreeMap<MessageId, Arriving>,
+        /// The reference counts of large bodies.
+        pub large: References,
+        /// Pages.
+        pub pages: Pages,
+        /// Client sessions.
+        pub client_sessions: ClientSessions,
+        /// The bindings of other nodes that must be known right after a start.
+        remote_bindings: StoredBindings,
+        /// What the node stores about other brokers.
+        cluster_entries: ClusterEntries,
+        /// The memory of all messages, once `counting` is set.
+        memory: Ledger,
+        /// The part of it that depaged messages take.
+        from_pages: Ledger,
+        /// Whether memory is accounted. It is not during replay.
+        counting: bool,
+        /// The records come from the active broker, and this one has turns in which to clear deleted queues.
+        is_replica: bool,
+        /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
+        /// those that depend on it.
+        unnamed: BTreeSet<QueueId>,
+        /// Deleted queues that still have messages in memory.
+        deleted_queues: BTreeMap<QueueId, Box<Queue>>,
+        /// Queues whose address's record has not come yet, for the same reason.
+        unbound: BTreeMap<AddressId, Vec<QueueId>>,
+        /// The addresses after this one still have the settings from before a change.
+        stale_after: Option<AddressId>,
+        /// The work of all subsystems. It is counted here because most of it changes this state.
+        pub(crate) work: Work,
+    }
 }
 
 impl State {
@@ -205,15 +211,13 @@ impl State {
                 message,
                 count,
             } => {
-                let on = self.queues.get_mut(*queue);
-                if let Some(entry) = on.and_then(|on| on.entry_mut(*message)) {
-                    entry.attempts = *count;
+                if let Some(on) = self.queues.get_mut(*queue) {
+                    on.set_attempts(*message, *count);
                 }
             }
             Record::Scheduled { queue, message, at } => {
-                let on = self.queues.get_mut(*queue);
-                if let Some(entry) = on.and_then(|on| on.entry_mut(*message)) {
-                    entry.scheduled = *at;
+                if let Some(on) = self.queues.get_mut(*queue) {
+                    on.set_delivery_time(*message, *at);
                 }
                 self.line_up(*queue, *message);
             }
@@ -287,6 +291,12 @@ impl State {
                 self.client_sessions.apply(record, live);
             }
         }
+    }
+
+    /// Applies a record from the active broker. From now on, deleted queues are cleared over several turns.
+    pub(crate) fn follow(&mut self, record: &Record, live: &mut Liveness) {
+        self.is_replica = true;
+        self.apply(record, live);
     }
 
     fn apply_address_removed(&mut self, id: AddressId, live: &mut Liveness) {
@@ -455,8 +465,7 @@ impl State {
         };
         address.unused_since = None;
         if let Some(queue) = self.queues.get_mut(id) {
-            queue.address = address.record.name.clone();
-            queue.pauses.address = address.is_paused();
+            queue.bind(address.record.name.clone(), address.is_paused());
             self.addresses.bind(address_id, id);
         }
     }
@@ -505,7 +514,7 @@ impl State {
         };
         let of = self.pages.of(queue.address_id());
         let left = of.and_then(|of| of.queues.get(&id).copied()).unwrap_or(0);
-        queue.len() as u64 + left - queue.cursor.in_memory.messages
+        queue.len() as u64 + left - queue.cursor().in_memory.messages
     }
 
     /// The record of a key with its current state, for compaction to rewrite.
@@ -515,7 +524,7 @@ impl State {
             Key::Message(id) => Record::Message(self.message_record(*id)?),
             Key::DuplicateId(sequence) => Record::DuplicateId(self.duplicates.record(*sequence)?),
             Key::Address(id) => Record::Address(self.addresses.get(*id)?.record.clone()),
-            Key::Queue(id) => Record::Queue(self.queues.get(*id)?.record.clone()),
+            Key::Queue(id) => Record::Queue(self.queues.get(*id)?.record().clone()),
             Key::IdCounter => Record::IdCounter(self.id_counter),
             Key::Page(id) => Record::Page(self.page_record(*id)?),
             Key::OpenPage(_) => return None,
@@ -636,23 +645,10 @@ impl State {
             let Some(queue) = self.queues.get_mut(id) else {
                 continue;
             };
-            // Replay does not count paged messages.
-            queue.counters.added = queue.counters.added.max(count);
-            // A message that is newer than a paged one waits behind it.
             let pages = self.pages.after(queue.address_id(), PageId(0));
             let mut pages = pages.filter(|(_, page)| page.left(id) > 0);
-            let paged = pages
-                .next()
-                .map_or(MessageId(u64::MAX), |(_, page)| page.first);
-            let by_age = paged == MessageId(u64::MAX) && !queue.options.last_value;
-            for message in queue.take_unreleased(!by_age) {
-                if message > paged {
-                    queue.cursor.after.insert(message);
-                } else {
-                    queue.release(message, wall);
-                }
-            }
-            queue.record_ring_len();
+            let first = pages.next().map(|(_, page)| page.first);
+            queue.release_replayed(count, first.unwrap_or(MessageId(u64::MAX)), wall);
         }
     }
 }

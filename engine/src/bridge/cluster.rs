@@ -11,6 +11,7 @@ use hind_model::topology::Member;
 use super::endpoint::connector_at;
 use super::target::MemberTarget;
 use super::{Bridge, BridgeId, Bridges, Control, Departed, Target};
+use crate::cluster::Cluster;
 use crate::routing::Router;
 use crate::turn::Turn;
 use crate::work::BINDING;
@@ -31,12 +32,12 @@ impl Bridges {
     }
 
     /// Whether [`Bridges::serve_cluster`] has work.
-    pub(crate) fn has_cluster_work(&self, router: &Router) -> bool {
-        self.is_stale || !router.cluster.outbox.is_empty()
+    pub(crate) fn has_cluster_work(&self, cluster: &Cluster) -> bool {
+        self.is_stale || !cluster.outbox.is_empty()
     }
 
     /// Follows the topology, and passes the router's messages for members to their bridges.
-    pub(crate) fn serve_cluster(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn serve_cluster(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         if self.is_stale {
             self.is_stale = !self.follow_members(router, turn);
             self.reschedule();
@@ -48,7 +49,7 @@ impl Bridges {
         router.cx.state.work.spend_each(outbox.len());
         for (node, message) in outbox {
             if let Some(bridge) = connected.get(&node) {
-                bridge.order(&mut router.cx, Order::Send(message), turn);
+                bridge.order(router.cx, Order::Send(message), turn);
             }
         }
     }
@@ -61,7 +62,7 @@ impl Bridges {
     /// Starts or stops the bridges of a cluster connection. Returns whether that is a change.
     pub(crate) fn set_connection_started(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         index: usize,
         is_started: bool,
         turn: &mut Turn<'_>,
@@ -78,7 +79,7 @@ impl Bridges {
     }
 
     /// Returns false if the work budget ended first; another call continues.
-    fn follow_members(&mut self, router: &mut Router, turn: &mut Turn<'_>) -> bool {
+    fn follow_members(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) -> bool {
         let (settings, members) = (Arc::clone(&router.cx.settings), Arc::clone(&self.members));
         if settings.cluster.user.is_none() {
             return true;
@@ -105,7 +106,7 @@ impl Bridges {
         index: usize,
         connection: &ClusterConnection,
         member: &Member,
-        router: &mut Router,
+        router: &mut Router<'_>,
         turn: &mut Turn<'_>,
     ) {
         router.cx.spend(BINDING);
@@ -125,7 +126,7 @@ impl Bridges {
         &mut self,
         id: BridgeId,
         member: &Member,
-        router: &mut Router,
+        router: &mut Router<'_>,
         turn: &mut Turn<'_>,
     ) {
         let Some(bridge) = self.all.get_mut(&id) else {
@@ -149,7 +150,12 @@ impl Bridges {
     }
 
     /// After a cluster bridge has lost its connection or could not make one: decides whether its node has left for good.
-    pub(super) fn review_member(&mut self, id: BridgeId, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(super) fn review_member(
+        &mut self,
+        id: BridgeId,
+        router: &mut Router<'_>,
+        turn: &mut Turn<'_>,
+    ) {
         let Some(bridge) = self.all.get(&id) else {
             return;
         };
@@ -185,7 +191,7 @@ impl Bridges {
         }
     }
 
-    fn remove_member(&mut self, id: BridgeId, router: &mut Router, turn: &mut Turn<'_>) {
+    fn remove_member(&mut self, id: BridgeId, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         if let Some((index, node)) = self.all.get(&id).and_then(Bridge::served_member) {
             router.remove_member(index, &node, turn);
         }

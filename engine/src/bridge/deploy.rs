@@ -25,7 +25,7 @@ impl Bridges {
     /// Makes these the Core bridges. One that has not changed keeps its connection and its state.
     pub(crate) fn deploy_all(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         wanted: Vec<BridgeDeployment>,
         turn: &mut Turn<'_>,
     ) {
@@ -48,7 +48,7 @@ impl Bridges {
     /// Starts a Core bridge whose name is not in use.
     pub(crate) fn deploy(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         deployment: BridgeDeployment,
         turn: &mut Turn<'_>,
     ) {
@@ -71,13 +71,13 @@ impl Bridges {
         let share = self.share_of(&deployment.queue);
         let all = self.all.values_mut();
         for bridge in all.filter(|it| it.queue == deployment.queue) {
-            bridge.limit_in_flight(&mut router.cx, share, &mut self.requests, turn);
+            bridge.limit_in_flight(router.cx, share, &mut self.requests, turn);
         }
         self.reschedule();
     }
 
     /// Removes the Core bridge of this name, with all of its connections.
-    pub(crate) fn undeploy(&mut self, router: &mut Router, name: &str, turn: &mut Turn<'_>) {
+    pub(crate) fn undeploy(&mut self, router: &mut Router<'_>, name: &str, turn: &mut Turn<'_>) {
         let named = self.configured().filter(|(_, _, it)| *it.name == *name);
         let named = named.map(|(id, _, it)| (id, group_name(&it.peers).is_some()));
         for (id, has_group) in Vec::from_iter(named) {

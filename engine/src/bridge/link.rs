@@ -14,6 +14,7 @@ use hind_model::topology::Member;
 use super::endpoint::{Discovered, Endpoint};
 use super::log::{FailureLog, STABLE_AFTER};
 use super::target::{KnownNode, Target};
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::outgoing::Forwarded;
 use crate::notice::Notice;
@@ -168,7 +169,7 @@ impl Bridge {
     /// Starts, stops, pauses, resumes or removes the bridge.
     pub(super) fn set_control(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         control: Control,
         requests: &mut Vec<Request>,
         turn: &mut Turn<'_>,
@@ -186,9 +187,9 @@ impl Bridge {
             }
             (true, true) => {
                 let order = Order::Pause(control == Control::Paused);
-                self.order(&mut router.cx, order, turn);
+                self.order(router.cx, order, turn);
             }
-            (true, false) => self.finish(&mut router.cx, requests, turn),
+            (true, false) => self.finish(router.cx, requests, turn),
             (false, false) => return,
         }
         if matches!(self.target, Target::Member(_)) {
@@ -286,13 +287,12 @@ impl Bridge {
     /// Begins an attempt at the next address. `None`: there is nothing to connect to, or nothing to forward from.
     pub(super) fn dial(
         &mut self,
-        router: &Router,
+        cx: &Context,
         id: OutgoingId,
         in_flight_max: u32,
         discovered: &Discovered,
         turn: &mut Turn<'_>,
     ) -> Option<Dial> {
-        let cx = &router.cx;
         if cx.state.queues.named(&self.queue).is_none() {
             self.await_queue(turn);
             return None;
@@ -309,7 +309,7 @@ impl Bridge {
             id,
             address: Arc::clone(&endpoint.address),
             parameters: Arc::clone(&endpoint.parameters),
-            credentials: self.target.credentials(cx),
+            credentials: self.target.credentials(&cx.settings),
             timeouts: self.target.timeouts(),
             task: Task::Forward(Box::new(forward)),
         };
@@ -365,7 +365,8 @@ impl Bridge {
 
     pub(super) fn established(
         &mut self,
-        router: &mut Router,
+        cx: &mut Context,
+        cluster: &mut Cluster,
         node_id: Option<Arc<str>>,
         is_hind: bool,
         turn: &mut Turn<'_>,
@@ -387,7 +388,7 @@ impl Bridge {
             Target::Member(target) => {
                 target.leaves = None;
                 let node = &target.member.node_id;
-                router.set_member_connected(target.index, node, true, is_hind, turn);
+                cluster.set_member_connected(cx, target.index, node, true, is_hind, turn);
             }
             Target::Configured(target) => {
                 let before = target.node.take();
@@ -465,7 +466,13 @@ impl Bridge {
     }
 
     /// The attempt has ended: logs that, and decides when the next one begins.
-    pub(super) fn ended(&mut self, router: &mut Router, reason: String, turn: &mut Turn<'_>) {
+    pub(super) fn ended(
+        &mut self,
+        cx: &mut Context,
+        cluster: &mut Cluster,
+        reason: String,
+        turn: &mut Turn<'_>,
+    ) {
         let Some(attempt) = self.attempt.take() else {
             return;
         };
@@ -473,7 +480,7 @@ impl Bridge {
         if let Some((index, node)) = self.served_member()
             && attempt.established.is_some()
         {
-            router.set_member_connected(index, &node, false, false, turn);
+            cluster.set_member_connected(cx, index, &node, false, false, turn);
         }
         if attempt.is_ending {
             return self.retry_at_once();
@@ -482,9 +489,9 @@ impl Bridge {
         let Some(since) = attempt.established else {
             self.rejections += u32::from(attempt.connection.is_some());
             // Without messages for it, a member that cannot be reached is the concern of the topology alone.
-            let queue = router.cx.state.queues.named(&self.queue);
+            let queue = cx.state.queues.named(&self.queue);
             let is_harmless = matches!(self.target, Target::Member(_))
-                && queue.is_none_or(|it| router.cx.state.message_count(it.id()) == 0);
+                && queue.is_none_or(|it| cx.state.message_count(it.id()) == 0);
             let refusal = attempt.refusal.map(|why| format!("login refused: {why}"));
             return self.failed(address, refusal.unwrap_or(reason), is_harmless, turn);
         };

@@ -23,7 +23,6 @@ use hind_model::topology::Member;
 use crate::context::Context;
 use crate::context::outgoing::Forwarded;
 use crate::routing::Router;
-use crate::routing::cluster::members::member_stops;
 use crate::turn::Turn;
 use crate::work::BINDING;
 use endpoint::Discovered;
@@ -72,7 +71,7 @@ pub(crate) struct Bridges {
 
 impl Bridges {
     /// The broker has become active.
-    pub(crate) fn start(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn start(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         self.is_running = true;
         self.is_stale = !self.members.is_empty();
         for connection in &Arc::clone(&router.cx.settings).cluster.connections {
@@ -120,7 +119,7 @@ impl Bridges {
     }
 
     /// Connects the bridges whose pause is over, and ends the connections that have not finished in time.
-    pub(crate) fn expire(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn expire(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         if self.next_due.is_none_or(|at| at > now) {
             return;
@@ -140,7 +139,7 @@ impl Bridges {
     /// Handles a report from the machine of a connection.
     pub(crate) fn report(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         (number, from): (u64, ConnectionId),
         report: Report,
         turn: &mut Turn<'_>,
@@ -153,9 +152,9 @@ impl Bridges {
             return;
         };
         match report {
-            Report::Opened => bridge.opened(&mut router.cx, from, turn),
+            Report::Opened => bridge.opened(router.cx, from, turn),
             Report::Established { node_id, is_hind } => {
-                bridge.established(router, node_id, is_hind, turn);
+                bridge.established(router.cx, router.cluster, node_id, is_hind, turn);
                 self.reschedule();
             }
             Report::Topology(member) | Report::TopologyInGroup(member, _) => {
@@ -168,7 +167,7 @@ impl Bridges {
             }
             Report::Leaving { scale_down_to } => {
                 if let Some((index, node)) = bridge.served_member() {
-                    member_stops(router, index, &node);
+                    router.cluster.member_stops(index, &node);
                 }
                 bridge.leaving(scale_down_to);
             }
@@ -181,7 +180,7 @@ impl Bridges {
     /// An outgoing connection is gone, and its unsettled messages are back on their queue.
     pub(crate) fn connection_closed(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         connection: ConnectionId,
         forwarded: Forwarded,
         turn: &mut Turn<'_>,
@@ -197,7 +196,7 @@ impl Bridges {
     /// The host reports the end of an attempt. It takes effect after the connection's last report, which may be deferred.
     pub(crate) fn ended(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         number: u64,
         reason: String,
         turn: &mut Turn<'_>,
@@ -211,14 +210,14 @@ impl Bridges {
 
     fn end_attempt(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         id: BridgeId,
         reason: String,
         turn: &mut Turn<'_>,
     ) {
         self.attempts.retain(|_, of| *of != id);
         if let Some(bridge) = self.all.get_mut(&id).filter(|_| self.is_running) {
-            bridge.ended(router, reason, turn);
+            bridge.ended(router.cx, router.cluster, reason, turn);
             self.review_member(id, router, turn);
             self.reschedule();
         }
@@ -239,7 +238,7 @@ impl Bridges {
     /// Carries out an operator's request to start, stop, pause or resume a bridge.
     pub(crate) fn control(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         id: BridgeId,
         control: Control,
         turn: &mut Turn<'_>,
@@ -256,25 +255,25 @@ impl Bridges {
         BridgeId(self.count)
     }
 
-    fn on_due(&mut self, id: BridgeId, router: &mut Router, turn: &mut Turn<'_>) {
+    fn on_due(&mut self, id: BridgeId, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let Some(queue) = self.all.get(&id).map(|it| Arc::clone(&it.queue)) else {
             return;
         };
-        let is_blocked = self.has_predecessor(id, &queue, &router.cx);
+        let is_blocked = self.has_predecessor(id, &queue, router.cx);
         let share = self.share_of(&queue);
         let Some(bridge) = self.all.get_mut(&id) else {
             return;
         };
         bridge.due = None;
         if bridge.has_attempt() {
-            return bridge.attempt_due(&router.cx, &mut self.requests, turn);
+            return bridge.attempt_due(router.cx, &mut self.requests, turn);
         }
         if is_blocked {
             return bridge.postpone(turn.now.monotonic);
         }
         self.count += 1;
         let attempt = OutgoingId::Engine(self.count);
-        match bridge.dial(router, attempt, share, &self.discovered, turn) {
+        match bridge.dial(router.cx, attempt, share, &self.discovered, turn) {
             Some(dial) => {
                 self.attempts.insert(self.count, id);
                 self.requests.push(Request::Dial(Box::new(dial)));

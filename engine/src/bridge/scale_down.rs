@@ -10,6 +10,8 @@ use super::endpoint::{Endpoint, group_name, static_connectors};
 use super::{Bridges, Control, Target};
 use crate::context::Context;
 use crate::routing::Router;
+use crate::settings::ClusteredSettings;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// A member that has scaled down. Its bridge is removed; its store-and-forward queue and its bindings are still there.
@@ -41,7 +43,7 @@ impl Bridges {
     /// Pauses or resumes the bridge to a member that has scaled down, if it has one again.
     pub(crate) fn pause_member(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         departed: &Departed,
         is_paused: bool,
         turn: &mut Turn<'_>,
@@ -65,45 +67,53 @@ impl Bridges {
             return connections.map(|it| Endpoint::of(&it.connector)).collect();
         }
         let members = self.members.iter().filter(|it| *it.node_id == *node);
-        members.flat_map(|it| endpoints_of(cx, it)).collect()
+        members
+            .flat_map(|it| endpoints_of(&cx.settings, it))
+            .collect()
     }
 
     /// The brokers that may become the target of this node: those of `<scale-down>`, and then the members if it names none, or a
     /// group. Their order is the same after a restart.
-    pub(crate) fn scale_down_endpoints(&self, cx: &Context) -> Vec<Endpoint> {
-        let cluster = &cx.settings.cluster;
-        let settings = cluster.scale_down.as_ref();
-        let peers = settings
+    pub(crate) fn scale_down_endpoints(&self, settings: &ClusteredSettings) -> Vec<Endpoint> {
+        let cluster = &settings.cluster;
+        let scale_down = cluster.scale_down.as_ref();
+        let peers = scale_down
             .map(|it| &it.peers)
             .filter(|it| **it != Peers::NONE);
-        let mut all = peers.map_or_else(Vec::new, |it| self.endpoints_of_peers(cx, it));
-        if peers.is_none() || settings.is_some_and(|it| it.group_name.is_some()) {
-            all.extend(self.members.iter().flat_map(|it| endpoints_of(cx, it)));
+        let mut all = peers.map_or_else(Vec::new, |it| self.endpoints_of_peers(settings, it));
+        if peers.is_none() || scale_down.is_some_and(|it| it.group_name.is_some()) {
+            all.extend(
+                self.members
+                    .iter()
+                    .flat_map(|it| endpoints_of(settings, it)),
+            );
             let connections = cluster.connections.iter();
-            all.extend(connections.flat_map(|it| self.endpoints_of_peers(cx, &it.peers)));
+            all.extend(connections.flat_map(|it| self.endpoints_of_peers(settings, &it.peers)));
         }
         all
     }
 
-    fn endpoints_of_peers(&self, cx: &Context, peers: &Peers) -> Vec<Endpoint> {
+    fn endpoints_of_peers(&self, settings: &ClusteredSettings, peers: &Peers) -> Vec<Endpoint> {
         let found = group_name(peers).into_iter();
         let found = found.flat_map(|group| self.discovered.of(group));
         let listed = static_connectors(peers).iter().map(Endpoint::of);
-        listed.chain(found.map(|it| announced(cx, it))).collect()
+        listed
+            .chain(found.map(|it| announced(settings, it)))
+            .collect()
     }
 
     /// The messages that connected cluster bridges have yet to forward.
-    pub(crate) fn cluster_backlog(&self, cx: &Context) -> u64 {
+    pub(crate) fn cluster_backlog(&self, state: &State) -> u64 {
         let bridges = self.to_members().map(|(_, bridge, _)| bridge);
         let connected = bridges.filter(|it| it.connected_to().is_some());
-        let queues = connected.filter_map(|it| cx.state.queues.named(&it.queue));
-        queues.map(|it| cx.state.message_count(it.id())).sum()
+        let queues = connected.filter_map(|it| state.queues.named(&it.queue));
+        queues.map(|it| state.message_count(it.id())).sum()
     }
 
     /// Stops the Core bridges, and the cluster bridges if `with_cluster`. Returns whether any of them still has a connection.
     pub(crate) fn stop_all(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         with_cluster: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
@@ -119,21 +129,21 @@ impl Bridges {
     }
 
     /// Starts all bridges.
-    pub(crate) fn start_all(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn start_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         for id in Vec::from_iter(self.iter().map(|(id, _)| id)) {
             self.control(router, id, Control::Started, turn);
         }
     }
 }
 
-fn endpoints_of(cx: &Context, member: &Member) -> impl Iterator<Item = Endpoint> {
+fn endpoints_of(settings: &ClusteredSettings, member: &Member) -> impl Iterator<Item = Endpoint> {
     let addresses = member.active.iter().chain(&member.backup);
-    addresses.map(|address| announced(cx, address))
+    addresses.map(|address| announced(settings, address))
 }
 
 /// An address that no connector may name gets the parameters of the cluster's connectors.
-pub(crate) fn announced(cx: &Context, address: &Arc<str>) -> Endpoint {
-    let cluster = &cx.settings.cluster;
+pub(crate) fn announced(settings: &ClusteredSettings, address: &Arc<str>) -> Endpoint {
+    let cluster = &settings.cluster;
     let connection = cluster.connections.first();
     let model = connection.map(|it| {
         static_connectors(&it.peers)

@@ -14,6 +14,7 @@ use hind_model::topology::Member;
 
 use super::endpoint::{Discovered, Endpoint, connector_at, group_name, static_connectors};
 use crate::context::Context;
+use crate::settings::ClusteredSettings;
 
 /// What kind of bridge it is.
 #[derive(Debug)]
@@ -94,8 +95,8 @@ impl Target {
         }
     }
 
-    pub(super) fn credentials(&self, cx: &Context) -> Credentials {
-        let user = cx.settings.cluster.user.as_ref();
+    pub(super) fn credentials(&self, settings: &ClusteredSettings) -> Credentials {
+        let user = settings.cluster.user.as_ref();
         match self {
             Self::Configured(it) => it.deployment.credentials.clone(),
             Self::Member(_) => Credentials {
@@ -160,7 +161,7 @@ impl Target {
                 confirmation_window: target.connection.confirmation_window_size,
                 producer_window: target.connection.producer_window_size,
                 min_large_message_size: target.connection.min_large_message_size,
-                cluster: Some(target.link(cx)),
+                cluster: Some(target.link(&cx.settings)),
             },
         }
     }
@@ -221,15 +222,15 @@ impl MemberTarget {
         Vec::from_iter(addresses.map(|it| Endpoint::announced(it, connectors, &model.parameters)))
     }
 
-    fn link(&self, cx: &Context) -> ClusterLink {
-        let management = &cx.settings.management;
+    fn link(&self, settings: &ClusteredSettings) -> ClusterLink {
+        let management = &settings.management;
         ClusterLink {
             target: Arc::clone(&self.member.node_id),
             address: self.connection.address.as_str().into(),
             max_hops: self.connection.max_hops,
             management_address: Arc::clone(&management.address),
             notification_address: Arc::clone(&management.notification_address),
-            internal_prefix: Arc::clone(&cx.settings.cluster.internal_prefix),
+            internal_prefix: Arc::clone(&settings.cluster.internal_prefix),
         }
     }
 }

@@ -6,7 +6,8 @@ use std::iter::repeat_n;
 use std::sync::Arc;
 
 use hind_model::id::QueueId;
-use hind_model::message::Message;
+use hind_model::message::properties::ROUTE_TO;
+use hind_model::message::{Message, Properties, PropertiesBuilder};
 use hind_model::selector::Selector;
 
 use super::member::MemberId;
@@ -122,4 +123,15 @@ impl RemoteConsumers {
         let filtered = filtered.flat_map(|(text, (_, count))| repeat_n(text.clone(), *count));
         repeat_n(Arc::default(), self.unfiltered + self.unknown).chain(filtered)
     }
+}
+
+/// The properties without the queue ids of any member, with capacity for `extra` more bytes.
+pub(crate) fn without_routes(properties: &Properties, extra: usize) -> PropertiesBuilder {
+    let mut kept = PropertiesBuilder::with_capacity(properties.encoded().len() + extra);
+    for (name, value) in properties.iter() {
+        if !name.starts_with(ROUTE_TO) {
+            kept.push(name, value);
+        }
+    }
+    kept
 }

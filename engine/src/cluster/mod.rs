@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What this node knows of the other members of its cluster, and what it has told them (manual, chapter Clusters).
 //!
-//! This is only state. The code that routes with it is in `routing/cluster`.
+//! It also tells the members of local changes, and decides message groups. What chooses queues for a message, or creates
+//! and deletes local resources, is in `routing/cluster`.
 
 pub(crate) mod binding;
+pub(crate) mod client_ids;
 pub(crate) mod feed;
 pub(crate) mod grouping;
+pub(crate) mod grouping_handler;
 pub(crate) mod member;
 pub(crate) mod mqtt;
+pub(crate) mod mqtt_exchange;
 pub(crate) mod notification;
+pub(crate) mod outbound;
 pub(crate) mod redistribution;
 pub(crate) mod registry;
+pub(crate) mod retained;
+mod stored;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
+use super::Cluster;
 use super::member::MemberId;
 
 /// The schedule of redistribution. The progress of each queue is in its [redistributor](crate::queue::redistributor).
@@ -79,5 +80,19 @@ impl Redistribution {
     pub fn first_due(&self, now: Instant) -> Option<QueueId> {
         let first = self.by_time.first().filter(|(at, _)| *at <= now);
         first.map(|(_, queue)| *queue)
+    }
+}
+
+impl Cluster {
+    /// Notes that a local queue or one of its consumers was created, or that a consumer `has_closed`, which restarts the delay.
+    pub(crate) fn note_local_change(&mut self, queue: QueueId, has_closed: bool) {
+        if self.bindings.is_empty() {
+            return;
+        }
+        let redistribution = &mut self.redistribution;
+        redistribution.changed.insert(queue);
+        if has_closed {
+            redistribution.cancel_delay(queue);
+        }
     }
 }

@@ -52,7 +52,7 @@ impl Context {
             .iter()
             .filter_map(|id| self.state.queues.get(*id));
         queues
-            .any(|queue| !queue.is_unroutable)
+            .any(|queue| !queue.is_unroutable())
             .then_some(address.record.id)
     }
 
@@ -74,7 +74,7 @@ impl Context {
     /// A consumer by its key; `None` for a browser.
     pub(crate) fn consumer_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
         let queue = self.queue_of(key)?;
-        Some(self.state.queues.get_mut(queue)?.consumers.get_mut(&key)?)
+        self.state.queues.get_mut(queue)?.consumer_mut(key)
     }
 
     /// The number of client connections.
@@ -172,7 +172,7 @@ impl Context {
             .flatten()
             .filter_map(move |(id, queue)| {
                 let queue = self.state.queues.get(*queue)?;
-                Some((*id, queue, &**queue.consumers.get(&(client, *id))?))
+                Some((*id, queue, &**queue.consumers().get(&(client, *id))?))
             });
         all.filter(move |(_, _, consumer)| consumer.session == session)
     }

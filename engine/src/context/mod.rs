@@ -170,7 +170,7 @@ impl Context {
 
     /// Allocates an id that has never been used. Reserves a new block in the journal when the last one is used up.
     pub(crate) fn new_id(&mut self, turn: &mut Turn<'_>) -> u64 {
-        if self.next_id + self.id_margin >= self.state.id_counter {
+        if self.next_id + self.id_margin >= self.state.id_counter() {
             self.reserve_ids(turn);
         }
         let id = self.next_id;
@@ -187,7 +187,7 @@ impl Context {
     }
 
     fn reserve_ids(&mut self, turn: &mut Turn<'_>) {
-        let record = Record::IdCounter(self.state.id_counter.max(self.next_id + ID_BLOCK));
+        let record = Record::IdCounter(self.state.id_counter().max(self.next_id + ID_BLOCK));
         turn.storage.append(&record, false, self.id_margin > 0);
         self.state.apply(&record, turn.storage.live());
     }

@@ -64,7 +64,7 @@ impl Context {
         let closed = self.outgoing.get(&id).copied().unwrap_or_default();
         let consumers = self.clients.get(id).map(|client| &client.consumers);
         let open = consumers.into_iter().flatten().filter_map(|(of, queue)| {
-            let consumer = self.state.queues.get(*queue)?.consumers.get(&(id, *of))?;
+            let consumer = self.state.queues.get(*queue)?.consumers().get(&(id, *of))?;
             Some(Forwarded::of(consumer))
         });
         open.fold(closed, Forwarded::plus)

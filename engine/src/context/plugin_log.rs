@@ -118,12 +118,16 @@ impl Context {
     pub(crate) fn log_queue(&self, id: QueueId, created: bool, turn: &mut Turn<'_>) {
         self.log(LogInternal, turn, || {
             let queue = self.state.queues.get(id)?;
-            let shown = format!("QueueImpl[name={}, temp={}]", queue.name(), queue.temporary);
+            let shown = format!(
+                "QueueImpl[name={}, temp={}]",
+                queue.name(),
+                queue.is_temporary()
+            );
             Some(match created {
                 true => format!("AMQ841007: created queue: {shown}"),
                 false => format!(
                     "AMQ841008: destroyed queue: {shown}, with args address: {}",
-                    queue.address
+                    *queue.address_name()
                 ),
             })
         });
@@ -173,7 +177,7 @@ impl Context {
                 "AMQ841012: delivered message with message ID: {}, to consumer on address: {}, queue: {}, consumer \
                  sessionID: {}-{}, consumerID: {}",
                 id.0,
-                queue.address,
+                *queue.address_name(),
                 queue.name(),
                 to.0,
                 queue.session_of(to)?,

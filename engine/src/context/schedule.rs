@@ -5,6 +5,7 @@ use hind_model::id::QueueId;
 use hind_model::time::Now;
 
 use super::Context;
+use crate::queue::Queue;
 
 /// The maximum number of scheduled messages that are released at a time.
 const SCHEDULE_PORTION: usize = 4_096;
@@ -17,14 +18,11 @@ impl Context {
 
     /// Sets the queue's timer to its next scheduled message.
     pub(crate) fn set_alarm(&mut self, id: QueueId) {
-        let Some(queue) = self.state.queues.get_mut(id) else {
+        let Some((former, next)) = self.state.queues.get_mut(id).and_then(Queue::update_alarm)
+        else {
             return;
         };
-        let next = queue.next_scheduled();
-        if next == queue.alarm {
-            return;
-        }
-        if let Some(at) = std::mem::replace(&mut queue.alarm, next) {
+        if let Some(at) = former {
             self.alarms.remove(&(at, id));
         }
         self.alarms.extend(next.map(|at| (at, id)));
@@ -33,7 +31,7 @@ impl Context {
     /// Cancels the timer of a queue that is about to be deleted.
     pub(crate) fn clear_alarm(&mut self, id: QueueId) {
         let queue = self.state.queues.get_mut(id);
-        if let Some(at) = queue.and_then(|queue| queue.alarm.take()) {
+        if let Some(at) = queue.and_then(Queue::cancel_alarm) {
             self.alarms.remove(&(at, id));
         }
     }

@@ -88,7 +88,7 @@ impl Context {
     pub(crate) fn suspend_queues(&mut self, queues: &[QueueId]) {
         for id in queues {
             if let Some(queue) = self.state.queues.get_mut(*id) {
-                queue.pauses.returning += 1;
+                queue.begin_returning();
             }
         }
     }
@@ -97,7 +97,7 @@ impl Context {
     pub(crate) fn resume_queues(&mut self, queues: Vec<QueueId>) {
         for id in queues {
             if let Some(queue) = self.state.queues.get_mut(id) {
-                queue.pauses.returning -= 1;
+                queue.end_returning();
                 self.mark_dirty(id);
             }
         }

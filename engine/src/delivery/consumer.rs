@@ -9,9 +9,7 @@ use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
 
 use super::Consumers;
-use super::mqtt_subscription::{
-    admit_subscription, confirm_subscription, lacks_client_session, store_subscription,
-};
+use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_subscription};
 use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
 use crate::consumer_key::ConsumerKey;
@@ -22,9 +20,9 @@ use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
 use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
+use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
-use crate::routing::advisory;
 use crate::turn::Turn;
 use crate::work::BINDING;
 
@@ -32,7 +30,7 @@ impl Consumers {
     /// Opens a consumer and replies. Delivery starts once the client's records are durable.
     pub(crate) fn open_consumer(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         id: ConsumerId,
         open: &ConsumerOpen,
@@ -40,24 +38,24 @@ impl Consumers {
     ) {
         router.cx.spend(BINDING);
         let ticket = open.ticket;
-        if let Err(refusal) = admit_subscription(&router.cx, from, open) {
+        if let Err(refusal) = admit_subscription(router.cx, from, open) {
             return router.cx.answer(from, Some(ticket), Err(refusal), turn);
         }
-        let stored = store_subscription(&mut router.cx, from, open, turn);
+        let stored = store_subscription(router.cx, from, open, turn);
         let subscription = stored.as_ref().map(|stored| stored.id);
         let end = self.try_open_consumer(router, from, id, open, turn);
         let opened = end.as_ref().ok().copied();
         if let Some(stored) = stored {
-            confirm_subscription(&mut router.cx, from, stored, opened, turn);
+            stored.confirm(router.cx, from, opened, turn);
         }
         if let Some(queue) = opened {
-            self.configure_consumer(&mut router.cx, (from, id), queue, open, subscription);
+            self.configure_consumer(router.cx, (from, id), queue, open, subscription);
         }
         router.cx.answer(from, Some(ticket), end.map(|_| ()), turn);
         if let Some(queue) = opened {
             let position = router.cx.last_position(from);
             if router.cx.gate.is_open(position) {
-                self.activate_consumer(&mut router.cx, (from, id), queue, turn);
+                self.activate_consumer(router.cx, (from, id), queue, turn);
             } else {
                 let held = Held::Consumer((from, id), queue);
                 router.cx.gate.hold(position, held);
@@ -73,19 +71,15 @@ impl Consumers {
         queue: QueueId,
         turn: &mut Turn<'_>,
     ) {
-        if self.activate_browser(cx, key, queue) {
+        if self.activate_browser(&mut cx.state, key, queue) {
             return;
         }
-        let Some(of) = cx.state.queues.get_mut(queue) else {
+        let found = cx.state.queues.get_mut(queue);
+        if !found.is_some_and(|queue| queue.activate_consumer(key)) {
             return;
-        };
-        let Some(consumer) = of.consumers.get_mut(&key) else {
-            return;
-        };
-        consumer.active = true;
-        of.consumer_changed(key);
+        }
         cx.mark_dirty(queue);
-        deliver_reserved(cx, key, queue, turn);
+        deliver_reserved(&mut cx.state, key, queue, turn);
     }
 
     /// Changes the options of an open consumer.
@@ -108,7 +102,7 @@ impl Consumers {
                 let stored = store_subscription(cx, from, open, turn);
                 let subscription = stored.as_ref().map(|stored| stored.id);
                 if let Some(stored) = stored {
-                    confirm_subscription(cx, from, stored, Some(queue), turn);
+                    stored.confirm(cx, from, Some(queue), turn);
                 }
                 self.configure_consumer(cx, (from, id), queue, open, subscription);
                 cx.mark_dirty(queue);
@@ -135,14 +129,14 @@ impl Consumers {
             return;
         };
         let is_shared = queue.is_shared();
-        let Some(consumer) = queue.consumers.get_mut(&key) else {
+        let Some(consumer) = queue.consumer_mut(key) else {
             return;
         };
         consumer.settling = open.settling;
         consumer.client_session = session;
         consumer.subscription = subscription;
         if session.is_some() && !is_shared {
-            queue.excludes = client_id.filter(|_| open.no_local);
+            queue.exclude_publisher(client_id.filter(|_| open.no_local));
         }
         if open.retained {
             let pattern = open.address.clone();
@@ -152,13 +146,13 @@ impl Consumers {
 
     pub(crate) fn try_open_consumer(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         id: ConsumerId,
         open: &ConsumerOpen,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        if lacks_client_session(&router.cx, from, open) {
+        if lacks_client_session(router.cx, from, open) {
             return Err(Refusal::Unknown("client session"));
         }
         let client = router.cx.clients.get(from);
@@ -177,7 +171,7 @@ impl Consumers {
         let has_client_session = router.cx.client_session_of(from);
         let queue = router.cx.state.queues.get(queue_id);
         let own_subscription =
-            queue.is_some_and(|queue| *queue.record.filter == *filter_for(&router.cx, from, open));
+            queue.is_some_and(|queue| *queue.record().filter == *filter_for(router.cx, from, open));
         let queue = router.cx.state.queues.get_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
@@ -187,7 +181,7 @@ impl Consumers {
         if open.browse && !is_subscription {
             let selector = selector.filter(|_| !own_subscription);
             let browser = Browser::new(open, selector);
-            queue.browsers.insert((from, id), browser);
+            queue.open_browser((from, id), browser);
             if let Some(client) = router.cx.clients.get_mut(from) {
                 client.consumers.insert(id, queue_id);
                 client.no_local |= open.no_local;
@@ -197,8 +191,8 @@ impl Consumers {
                 .log_consumer((from, id), queue_id, Change::Opened, turn);
             return Ok(queue_id);
         }
-        let max_consumers = queue.options.max_consumers;
-        if max_consumers.is_some_and(|max| queue.consumers.len() >= max as usize) {
+        let max_consumers = queue.options().max_consumers;
+        if max_consumers.is_some_and(|max| queue.consumers().len() >= max as usize) {
             return Err(Refusal::MaxConsumers(queue.name().clone()));
         }
         let selector = if own_subscription { None } else { selector };
@@ -208,25 +202,24 @@ impl Consumers {
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
-        let alone = queue.consumers.is_empty() && queue.routing() == RoutingType::Multicast;
-        queue.no_local_of = (alone && no_local).then_some(from);
-        queue.add_consumer((from, id), consumer);
-        queue.start_dispatch_delay(turn.now.wall);
-        queue.unused_since = None;
+        queue.open_consumer((from, id), consumer, turn.now.wall);
         if let Some(client) = router.cx.clients.get_mut(from) {
             client.consumers.insert(id, queue_id);
             client.no_local |= open.no_local;
         }
         router.cx.set_alarm(queue_id);
-        self.start_slow_checks(&mut router.cx, queue_id, turn.now.monotonic);
-        restart_depaging(&mut router.cx, queue_id);
+        self.start_slow_checks(&mut router.cx.state, queue_id, turn.now.monotonic);
+        restart_depaging(&mut router.cx.state, queue_id);
         router
             .cx
             .log_consumer((from, id), queue_id, Change::Opened, turn);
         if !router.cx.is_outgoing(from) {
             router.notify_of_consumer((from, id), queue_id, None, turn);
         }
-        advisory::replay_advisories(router, queue_id, turn);
+        router
+            .own
+            .advisories
+            .replay(router.cx, router.pages, queue_id, turn);
         Ok(queue_id)
     }
 }
@@ -245,7 +238,8 @@ pub(crate) fn make_exclusive(cx: &mut Context, key: ConsumerKey) {
 /// they count a delivery attempt, so that a message that crashes its consumers ends in the dead-letter address. The
 /// broken link of a bridge is no fault of its messages.
 pub(crate) fn close_consumer(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    purges: &mut Purges,
     key: ConsumerKey,
     failed: bool,
     turn: &mut Turn<'_>,
@@ -258,15 +252,16 @@ pub(crate) fn close_consumer(
     router
         .cx
         .log_consumer(key, queue_id, Change::Closed { failed }, turn);
-    advisory::advise_of_closed_consumer(router, key, turn);
+    router
+        .own
+        .advisories
+        .advise_of_closed_consumer(router.cx, router.pages, key, turn);
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
         return;
     };
-    queue.browsers.remove(&key);
-    let Some(mut consumer) = queue.remove_consumer(key) else {
+    let Some(mut consumer) = queue.close_consumer(key) else {
         return;
     };
-    queue.no_local_of = None;
     let is_bridge = router.cx.count_forwarded(key.0, &consumer);
     let unsettled = consumer.unsettled.drain();
     if !is_bridge {
@@ -277,13 +272,22 @@ pub(crate) fn close_consumer(
     } else {
         Outcome::Released
     };
-    leave_queue(router, Some(key.0), queue_id, unsettled, outcome, turn);
+    leave_queue(
+        router,
+        purges,
+        Some(key.0),
+        queue_id,
+        unsettled,
+        outcome,
+        turn,
+    );
 }
 
 /// Applies `outcome` to the unsettled messages of a consumer that will not resume. If it was the last one, the queue
 /// may be deleted or purged.
 pub(crate) fn leave_queue(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    purges: &mut Purges,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     unsettled: Settled,
@@ -294,10 +298,10 @@ pub(crate) fn leave_queue(
         return;
     };
     let last = queue.has_no_consumers();
-    let (temporary, purge) = (queue.temporary, queue.options.purge_on_no_consumers);
+    let (temporary, purge) = (queue.is_temporary(), queue.options().purge_on_no_consumers);
     let name = queue.name().clone();
     if last {
-        queue.unused_since = Some(turn.now.wall);
+        queue.note_unused(turn.now.wall);
     }
     let shared = router.cx.state.client_sessions.sharing(&name);
     if last && temporary && shared == 0 {
@@ -306,9 +310,9 @@ pub(crate) fn leave_queue(
     }
     let unsettled = queue.taken_of(unsettled, outcome);
     settle_messages(router, from, queue_id, &unsettled, outcome, false, turn);
-    forget_left_behind(&mut router.cx, queue_id);
+    forget_left_behind(router.cx, queue_id);
     if last && purge {
-        router.purges.purge_queue(&mut router.cx, queue_id, turn);
+        purges.purge_queue(router.cx, queue_id, turn);
     }
     router.cx.mark_dirty(queue_id);
 }

@@ -50,10 +50,10 @@ impl Consumers {
         let Some(queue) = cx.state.queues.get_mut(id) else {
             return;
         };
-        if let Some(browser) = queue.browsers.get_mut(&key) {
+        if let Some(browser) = queue.browser_mut(key) {
             change(&mut browser.credit);
-            self.schedule_browser(cx, key, id);
-        } else if let Some(consumer) = queue.consumers.get_mut(&key) {
+            self.schedule_browser(&mut cx.state, key, id);
+        } else if let Some(consumer) = queue.consumer_mut(key) {
             change(&mut consumer.credit);
             if !consumer.resumed.is_empty() {
                 queue.deliver_resumed(key, turn.events);
@@ -91,7 +91,7 @@ impl Consumers {
     pub(crate) fn begin_flush(&mut self, cx: &mut Context, key: ConsumerKey, ticket: Ticket) {
         self.flushes.push((key, ticket));
         if let Some(queue) = cx.queue_of(key) {
-            self.schedule_browser(cx, key, queue);
+            self.schedule_browser(&mut cx.state, key, queue);
             cx.mark_dirty(queue);
         }
     }
@@ -116,10 +116,10 @@ fn awaits_more(cx: &Context, key: ConsumerKey, wall: u64) -> bool {
     let Some(queue) = cx.state.queues.get(id) else {
         return false;
     };
-    if let Some(browser) = queue.browsers.get(&key) {
+    if let Some(browser) = queue.browsers().get(&key) {
         return browser.is_busy();
     }
-    let consumer = queue.consumers.get(&key);
+    let consumer = queue.consumers().get(&key);
     let can_receive = consumer.is_some_and(|consumer| consumer.can_receive());
     can_receive && (cx.dirty.contains(&id) || is_depaging(cx, id, wall))
 }

@@ -9,7 +9,6 @@ use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
 
 use crate::context::Context;
 use crate::routing::Router;
-use crate::routing::cluster::outbound::announce_update;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::Turn;
 
@@ -69,60 +68,61 @@ pub(super) fn store_subscription(
     Some(StoredSubscription { id, before })
 }
 
-/// Corrects the stored subscription for the queue that was opened, or reverts it if opening failed.
-pub(super) fn confirm_subscription(
-    cx: &mut Context,
-    from: ConnectionId,
-    stored: StoredSubscription,
-    opened: Option<QueueId>,
-    turn: &mut Turn<'_>,
-) {
-    let Some(mut record) = cx.state.client_sessions.subscription_record(stored.id) else {
-        return;
-    };
-    let queue = opened.map(|queue| cx.state.queues.get(queue).map(|of| of.name().clone()));
-    let again = match (queue, stored.before) {
-        (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
-        (Some(_), _) => {
-            // The queue does not belong to the subscription: it is an anycast queue, or that of an FQQN.
-            record.queue = Arc::from("");
-            record.owed = None;
-            Record::Subscription(record)
-        }
-        (None, Some(before)) => Record::Subscription(before),
-        (None, None) => Record::SubscriptionRemoved(stored.id),
-    };
-    cx.commit(Some(from), &[again], true, turn);
+impl StoredSubscription {
+    /// Corrects the stored subscription for the queue that was opened, or reverts it if opening failed.
+    pub(super) fn confirm(
+        self,
+        cx: &mut Context,
+        from: ConnectionId,
+        opened: Option<QueueId>,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(mut record) = cx.state.client_sessions.subscription_record(self.id) else {
+            return;
+        };
+        let queue = opened.map(|queue| cx.state.queues.get(queue).map(|of| of.name().clone()));
+        let again = match (queue, self.before) {
+            (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
+            (Some(_), _) => {
+                // The queue does not belong to the subscription: it is an anycast queue, or that of an FQQN.
+                record.queue = Arc::from("");
+                record.owed = None;
+                Record::Subscription(record)
+            }
+            (None, Some(before)) => Record::Subscription(before),
+            (None, None) => Record::SubscriptionRemoved(self.id),
+        };
+        cx.commit(Some(from), &[again], true, turn);
+    }
 }
 
 /// Makes a temporary queue durable, because a persistent subscription has joined it. Only later messages are
 /// journalled. Earlier ones were for other subscribers and last until the broker stops, in memory or in the existing
 /// pages, which are closed.
 pub(super) fn make_queue_durable(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     id: QueueId,
     turn: &mut Turn<'_>,
 ) {
     let logged_from = MessageId(router.cx.new_id(turn));
     let queue = router.cx.state.queues.get_mut(id);
-    let Some(queue) = queue.filter(|queue| queue.temporary) else {
+    let Some(queue) = queue.filter(|queue| queue.is_temporary()) else {
         return;
     };
-    queue.temporary = false;
-    if queue.durable {
+    if !queue.make_durable(logged_from) {
         return;
     }
-    queue.durable = true;
-    queue.logged_from = logged_from;
-    let record = Record::Queue(queue.record.clone());
+    let record = Record::Queue(queue.record().clone());
     let address = router.cx.state.addresses.get(queue.address_id());
     if let Some(open) = address.and_then(|address| address.paging.open) {
-        router.pages.close_page(&mut router.cx, open);
+        router.pages.close_page(&mut router.cx.state, open);
     }
-    router.fan_outs.rematch(id);
+    router.own.fan_outs.rematch(id);
     router.cx.commit(Some(from), &[record], true, turn);
-    announce_update(router, id, turn);
+    router
+        .cluster
+        .announce_update(router.cx, router.pages, id, turn);
 }
 
 pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {

@@ -14,7 +14,8 @@ use crate::notice::Notice;
 use crate::queue_operation::remove::remove_message;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
-use crate::routing::undelivered::{Cause, copy_of};
+use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
+use crate::state::State;
 use crate::storage::record::{Mark, Record};
 use crate::turn::{Turn, Unit};
 
@@ -29,13 +30,13 @@ enum Fate {
 
 /// Counts a failed delivery. Schedules the redelivery, or dead-letters the message after its last attempt.
 pub(super) fn redeliver(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(settings) = settings_of_queue(&router.cx, queue_id) else {
+    let Some(settings) = settings_of_queue(&router.cx.state, queue_id) else {
         return;
     };
     let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
@@ -93,17 +94,16 @@ pub(super) fn redeliver(
     if logs {
         router.cx.commit(from, &unit, false, turn);
     }
-    let queue = router.cx.state.queues.get_mut(queue_id);
-    if let Some(entry) = queue.and_then(|queue| queue.entry_mut(message)) {
-        entry.attempts = attempts;
-        entry.scheduled = at;
+    if let Some(queue) = router.cx.state.queues.get_mut(queue_id) {
+        queue.set_attempts(message, attempts);
+        queue.set_delivery_time(message, at);
     }
     router.cx.make_ready(queue_id, message, turn.now);
 }
 
 /// Dead-letters a message that has used up its attempts or was rejected.
 pub(crate) fn dead_letter(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     message: MessageId,
@@ -114,7 +114,7 @@ pub(crate) fn dead_letter(
 
 /// Like [`dead_letter`], and stores a consumer's reason in the copy.
 pub(super) fn dead_letter_because(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     message: MessageId,
@@ -137,16 +137,13 @@ pub(super) fn dead_letter_because(
             message,
             attempts,
         }),
-        Some(Fate::Dropped(dead_letter_address)) => {
-            first_dropped(&mut router.cx, queue_id, Cause::Dead).map(|queue| {
-                Notice::DroppedAfterAttempts {
-                    queue,
-                    message,
-                    attempts,
-                    dead_letter_address,
-                }
-            })
-        }
+        Some(Fate::Dropped(dead_letter_address)) => first_dropped(router.cx, queue_id, Cause::Dead)
+            .map(|queue| Notice::DroppedAfterAttempts {
+                queue,
+                message,
+                attempts,
+                dead_letter_address,
+            }),
         None => None,
     };
     turn.notices.extend(notice);
@@ -154,7 +151,7 @@ pub(super) fn dead_letter_because(
 
 /// Moves an expired message to the expiry address, or drops it.
 pub(crate) fn expire_message(
-    router: &mut Router,
+    router: &mut Router<'_>,
     queue_id: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
@@ -164,7 +161,7 @@ pub(crate) fn expire_message(
     }
     let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, None, turn);
     if let Some(Fate::Dropped(expiry_address)) = fate
-        && let Some(queue) = first_dropped(&mut router.cx, queue_id, Cause::Expired)
+        && let Some(queue) = first_dropped(router.cx, queue_id, Cause::Expired)
     {
         turn.notices.push(Notice::DroppedExpired {
             queue,
@@ -189,7 +186,7 @@ fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<s
 /// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
 /// the message is not on the queue.
 fn move_undelivered(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     message: MessageId,
@@ -199,8 +196,8 @@ fn move_undelivered(
 ) -> Option<Fate> {
     let queue = router.cx.state.queues.get(queue_id)?;
     let entry = queue.entry(message)?;
-    let (original, from_address) = (entry.message.clone(), queue.address.clone());
-    let settings = router.undelivered_settings(queue, &original, cause);
+    let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
+    let settings = undelivered_settings(router.cx, queue, &original, cause);
     let expired = (cause == Cause::Expired).then_some(turn.now.wall);
     let mut copy = copy_of(&original, Some(queue.name()), expired);
     if let Some(reason) = reason {
@@ -216,14 +213,14 @@ fn move_undelivered(
         routed.records(&mut unit);
     }
     let why = cause.departure();
-    remove_message(&mut router.cx, queue_id, message, why, &mut unit, turn);
+    remove_message(router.cx, queue_id, message, why, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
     let Some((routed, name)) = routed else {
         let named = cause.address(&settings);
         return Some(Fate::Dropped(named.map(Arc::from)));
     };
     let reached = routed.reaches_a_queue();
-    router.enqueue_routed(from, routed, turn);
+    routed.enqueue(router.cx, router.pages, from, turn);
     Some(if reached {
         Fate::Copied(name)
     } else {
@@ -231,9 +228,9 @@ fn move_undelivered(
     })
 }
 
-fn settings_of_queue(cx: &Context, queue: QueueId) -> Option<Arc<AddressSettings>> {
-    let queue = cx.state.queues.get(queue)?;
-    Some(cx.state.addresses.get(queue.address_id())?.settings.clone())
+fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSettings>> {
+    let queue = state.queues.get(queue)?;
+    Some(state.addresses.get(queue.address_id())?.settings.clone())
 }
 
 /// The wait before attempt `attempts + 1`: `redelivery-delay` × multiplier for each attempt after the first, within

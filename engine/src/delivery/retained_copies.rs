@@ -9,8 +9,9 @@ use hind_model::message::{Message, properties};
 
 use super::Consumers;
 use crate::address::wildcard::Cursor;
-use crate::context::Context;
-use crate::routing::{Routed, Router, Target};
+use crate::routed::Routed;
+use crate::routing::{Router, Target};
+use crate::state::State;
 use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
@@ -57,20 +58,20 @@ impl Copies {
 
 impl Consumers {
     /// Whether any queue can take more copies now.
-    pub(crate) fn can_copy(&self, cx: &Context) -> bool {
+    pub(crate) fn can_copy(&self, state: &State) -> bool {
         let mut queues = self.copies.by_queue.keys();
-        queues.any(|queue| accepts_copies(cx, *queue))
+        queues.any(|queue| accepts_copies(state, *queue))
     }
 
     /// Resumes the unfinished searches after replay.
-    pub(crate) fn resume_copies(&mut self, cx: &Context) {
-        for record in cx.state.client_sessions.subscriptions() {
-            let queue = cx.state.queues.named(&record.queue);
+    pub(crate) fn resume_copies(&mut self, state: &State) {
+        for record in state.client_sessions.subscriptions() {
+            let queue = state.queues.named(&record.queue);
             let (Some(queue), Some(words)) = (queue, &record.owed) else {
                 continue;
             };
             let search = Search {
-                pattern: queue.address.clone(),
+                pattern: queue.address_name().clone(),
                 after: (!words.is_empty()).then(|| Cursor(words.clone())),
                 subscription: Some(record.id),
             };
@@ -79,10 +80,10 @@ impl Consumers {
     }
 
     /// Copies the next batch of retained messages to each queue that can take it.
-    pub(crate) fn copy_retained(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn copy_retained(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let queues: Vec<QueueId> = self.copies.by_queue.keys().copied().collect();
         for queue in queues {
-            if !accepts_copies(&router.cx, queue) {
+            if !accepts_copies(&router.cx.state, queue) {
                 continue;
             }
             let Some(mut search) = self.copies.by_queue.remove(&queue) else {
@@ -91,7 +92,7 @@ impl Consumers {
             if router.cx.state.queues.get(queue).is_none() {
                 continue;
             }
-            let retained = &router.cx.state.retained;
+            let retained = router.cx.state.retained();
             let (found, after) =
                 retained.search(&search.pattern, search.after.as_ref(), SCAN_BUDGET);
             copy_to(router, queue, &found, &search, after.as_ref(), turn);
@@ -103,14 +104,14 @@ impl Consumers {
     }
 }
 
-fn accepts_copies(cx: &Context, queue: QueueId) -> bool {
-    let queue = cx.state.queues.get(queue);
+fn accepts_copies(state: &State, queue: QueueId) -> bool {
+    let queue = state.queues.get(queue);
     queue.is_none_or(|queue| queue.len() < QUEUE_LEN_MAX)
 }
 
 /// Commits the copies together with the search position, so that a crash neither loses nor repeats one.
 fn copy_to(
-    router: &mut Router,
+    router: &mut Router<'_>,
     queue: QueueId,
     found: &[MessageId],
     search: &Search,
@@ -119,7 +120,7 @@ fn copy_to(
 ) {
     let (mut copies, mut unit) = (Vec::new(), Unit::new());
     for id in found {
-        let message = retained_now(&router.cx, *id, turn.now.wall);
+        let message = retained_now(&router.cx.state, *id, turn.now.wall);
         let copy = message.and_then(|message| copy_for(router, queue, &message, turn));
         copies.extend(copy);
     }
@@ -133,12 +134,12 @@ fn copy_to(
     }
     router.cx.commit(None, &unit, false, turn);
     for copy in copies {
-        router.enqueue_routed(None, copy, turn);
+        copy.enqueue(router.cx, router.pages, None, turn);
     }
 }
 
 fn copy_for(
-    router: &mut Router,
+    router: &mut Router<'_>,
     id: QueueId,
     message: &Message,
     turn: &mut Turn<'_>,
@@ -163,7 +164,7 @@ fn copy_for(
 }
 
 /// The retained message with this id, unless it has expired.
-fn retained_now(cx: &Context, id: MessageId, wall: u64) -> Option<Arc<Message>> {
-    let message = cx.state.retained.get(id)?;
+fn retained_now(state: &State, id: MessageId, wall: u64) -> Option<Arc<Message>> {
+    let message = state.retained().get(id)?;
     (!message.is_expired(wall)).then(|| message.clone())
 }

@@ -15,6 +15,7 @@ use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// Applies a consumer's outcome outside a transaction.
@@ -22,14 +23,20 @@ use crate::turn::Turn;
 /// # Errors
 /// The consumer or its deliveries are unknown.
 pub(crate) fn try_settle(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     id: ConsumerId,
     settle: Settle,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = consumer_queue(&router.cx, (from, id))?;
-    let Some(messages) = take_deliveries(&mut router.cx, (from, id), queue, settle, turn.now.wall)?
+    let queue = consumer_queue(router.cx, (from, id))?;
+    let Some(messages) = take_deliveries(
+        &mut router.cx.state,
+        (from, id),
+        queue,
+        settle,
+        turn.now.wall,
+    )?
     else {
         return Ok(());
     };
@@ -56,19 +63,19 @@ pub(crate) fn try_settle(
 /// # Errors
 /// The consumer or its deliveries are unknown.
 pub(crate) fn try_reject(
-    router: &mut Router,
+    router: &mut Router<'_>,
     key: ConsumerKey,
     reject: &Reject,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let queue = consumer_queue(&router.cx, key)?;
+    let queue = consumer_queue(router.cx, key)?;
     let settle = Settle {
         deliveries: reject.deliveries,
         outcome: Outcome::Rejected,
         transaction: None,
         ticket: reject.ticket,
     };
-    let messages = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?;
+    let messages = take_deliveries(&mut router.cx.state, key, queue, settle, turn.now.wall)?;
     for message in messages.unwrap_or_default() {
         let reason = Some(reject.cause.as_str());
         dead_letter_because(router, Some(key.0), queue, message, reason, turn);
@@ -87,18 +94,18 @@ pub(crate) fn consumer_queue(cx: &Context, (from, id): ConsumerKey) -> Result<Qu
 /// Removes deliveries from their consumer, and returns the messages that the outcome applies to. `None` for a browser,
 /// which holds no message.
 pub(crate) fn take_deliveries(
-    cx: &mut Context,
+    state: &mut State,
     key: ConsumerKey,
     queue: QueueId,
     settle: Settle,
     wall: u64,
 ) -> Result<Option<Settled>, Refusal> {
-    let queue = cx.state.queues.get_mut(queue);
+    let queue = state.queues.get_mut(queue);
     let queue = queue.ok_or(Refusal::Unknown("queue"))?;
-    if queue.browsers.contains_key(&key) {
+    if queue.browsers().contains_key(&key) {
         return Ok(None);
     }
-    let consumer = queue.consumers.get_mut(&key);
+    let consumer = queue.consumer_mut(key);
     let consumer = consumer.ok_or(Refusal::Unknown("consumer"))?;
     let messages = consumer.unsettled.settle(settle.deliveries);
     if messages.is_empty() {
@@ -135,14 +142,14 @@ pub(crate) fn settle_by_delivery(cx: &mut Context, key: ConsumerKey) {
 
 /// Fails deliveries that are settled in an XA branch which has already been rolled back.
 pub(crate) fn settle_in_rolled_back_branch(
-    router: &mut Router,
+    router: &mut Router<'_>,
     key: ConsumerKey,
     queue_id: QueueId,
     deliveries: Deliveries,
     turn: &mut Turn<'_>,
 ) {
     let queue = router.cx.state.queues.get_mut(queue_id);
-    let consumer = queue.and_then(|queue| queue.consumers.get_mut(&key));
+    let consumer = queue.and_then(|queue| queue.consumer_mut(key));
     let messages = consumer.map(|consumer| consumer.unsettled.settle(deliveries));
     let messages = messages.unwrap_or_default();
     settle_messages(
@@ -160,7 +167,7 @@ pub(crate) fn settle_in_rolled_back_branch(
 /// Applies an outcome to messages that were taken from their consumer. `confirmed`: the client waits until it is
 /// durable. What exceeds the work budget is left for later turns.
 pub(crate) fn settle_messages(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue: QueueId,
     messages: &[MessageId],
@@ -193,7 +200,7 @@ pub(crate) fn settle_messages(
 }
 
 fn settle_portion(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue: QueueId,
     messages: &[MessageId],
@@ -204,9 +211,9 @@ fn settle_portion(
     match outcome {
         Outcome::Accepted => {
             let why = Departure::Acknowledged;
-            remove_messages(&mut router.cx, from, queue, messages, why, confirmed, turn);
+            remove_messages(router.cx, from, queue, messages, why, confirmed, turn);
         }
-        Outcome::Released => release_messages(&mut router.cx, queue, messages, turn),
+        Outcome::Released => release_messages(router.cx, queue, messages, turn),
         Outcome::Failed => messages
             .iter()
             .for_each(|message| redeliver(router, from, queue, *message, turn)),
@@ -218,7 +225,7 @@ fn settle_portion(
             .for_each(|message| expire_message(router, queue, *message, turn)),
     }
     if matches!(outcome, Outcome::Released | Outcome::Failed) {
-        purge_returned(&mut router.cx, queue, messages, turn);
+        purge_returned(router.cx, queue, messages, turn);
     }
 }
 

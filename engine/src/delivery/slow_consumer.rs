@@ -10,11 +10,10 @@ use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
 use super::Consumers;
-use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::slow_consumer::Rate;
 use crate::routing::Router;
-use crate::routing::advisory;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// The schedule of slow consumer checks, one entry per queue.
@@ -32,11 +31,11 @@ impl SlowChecks {
 
 impl Consumers {
     /// Starts checking a queue that has gained a consumer, if its address has a `slow-consumer-threshold`.
-    pub(super) fn start_slow_checks(&mut self, cx: &mut Context, id: QueueId, now: Instant) {
-        let Some((settings, _)) = slow_consumer_settings(cx, id) else {
+    pub(super) fn start_slow_checks(&mut self, state: &mut State, id: QueueId, now: Instant) {
+        let Some((settings, _)) = slow_consumer_settings(state, id) else {
             return;
         };
-        let Some(queue) = cx.state.queues.get_mut(id) else {
+        let Some(queue) = state.queues.get_mut(id) else {
             return;
         };
         if queue.start_slow_checks(now) {
@@ -46,7 +45,7 @@ impl Consumers {
     }
 
     /// Runs the checks that are due.
-    pub(crate) fn check_slow_consumers(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn check_slow_consumers(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         while let Some((at, id)) = self.slow_checks.due.first().copied()
             && at <= now
@@ -55,11 +54,11 @@ impl Consumers {
             router.cx.spend(2);
             self.slow_checks.due.remove(&(at, id));
             let waiting = router.cx.state.message_count(id);
-            let settings = slow_consumer_settings(&router.cx, id);
+            let settings = slow_consumer_settings(&router.cx.state, id);
             let Some(queue) = router.cx.state.queues.get_mut(id) else {
                 continue;
             };
-            let Some((settings, least)) = settings.filter(|_| !queue.consumers.is_empty()) else {
+            let Some((settings, least)) = settings.filter(|_| !queue.consumers().is_empty()) else {
                 queue.stop_slow_checks();
                 continue;
             };
@@ -75,7 +74,12 @@ impl Consumers {
                     expected: least.per_kilosecond(),
                     actual: rate.per_kilosecond(),
                 });
-                advisory::advise_of_slow_consumer(router, consumer, turn);
+                router.own.advisories.advise_of_slow_consumer(
+                    router.cx,
+                    router.pages,
+                    consumer,
+                    turn,
+                );
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
@@ -90,9 +94,9 @@ impl Consumers {
     }
 }
 
-fn slow_consumer_settings(cx: &Context, id: QueueId) -> Option<(Arc<AddressSettings>, Rate)> {
-    let queue = cx.state.queues.get(id)?;
-    let settings = &cx.state.addresses.get(queue.address_id())?.settings;
+fn slow_consumer_settings(state: &State, id: QueueId) -> Option<(Arc<AddressSettings>, Rate)> {
+    let queue = state.queues.get(id)?;
+    let settings = &state.addresses.get(queue.address_id())?.settings;
     let least = Rate {
         messages: settings.slow_consumer_threshold?,
         time: settings.slow_consumer_threshold_measurement_unit.period(),

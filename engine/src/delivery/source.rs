@@ -16,23 +16,26 @@ use hind_model::selector::no_local;
 use super::mqtt_subscription::make_queue_durable;
 use crate::context::Context;
 use crate::routing::Router;
-use crate::routing::bindings::NewQueue;
+use crate::routing::bindings::{NewQueue, check_queue_limit};
+use crate::routing::target::mqtt_routing;
 use crate::turn::Turn;
 
 /// Finds or creates a consumer's queue. Permissions are checked for the queue's real address and name, not for the name
 /// that the client gave.
 pub(super) fn find_source(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
     if open.subscription == Subscription::Existing {
-        return existing_source(&mut router.cx, from, open);
+        return existing_source(router.cx, from, open);
     }
     let routing = match open.routing {
-        None if router.cx.client_session_of(from).is_some() => router.mqtt_routing(address),
+        None if router.cx.client_session_of(from).is_some() => {
+            mqtt_routing(&router.cx.state, address)
+        }
         asked => asked,
     };
     if queue.is_some() {
@@ -42,8 +45,12 @@ pub(super) fn find_source(
         && let Some(queue) = router.cx.state.queues.named(address)
         && queue.routing() == RoutingType::Anycast
     {
-        let (id, address, name) = (queue.id(), queue.address.clone(), queue.name().clone());
-        let cx = &mut router.cx;
+        let (id, address, name) = (
+            queue.id(),
+            queue.address_name().clone(),
+            queue.name().clone(),
+        );
+        let cx = &mut *router.cx;
         cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
         return Ok(id);
     }
@@ -56,13 +63,13 @@ pub(super) fn find_source(
 
 /// The queue of an FQQN. A multicast queue that this consumer auto-creates gets its selector as the filter.
 fn fqqn_source(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     open: &ConsumerOpen,
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut router.cx;
+    let cx = &mut *router.cx;
     cx.authorize(from, open.session, permission(open), &open.address)?;
     let wanted = match open.subscription {
         Subscription::Qualified { filtered: false } => "",
@@ -72,9 +79,9 @@ fn fqqn_source(
     // With another consumer's selector as the filter, this one would miss messages without noticing.
     if !matches!(open.subscription, Subscription::Qualified { .. })
         && let Some(queue) = router.cx.state.queues.get(id)
-        && queue.record.auto_created
+        && queue.record().auto_created
         && queue.routing() == RoutingType::Multicast
-        && let filter = &*queue.record.filter
+        && let filter = &*queue.record().filter
         && !(wanted.is_empty() || filter.is_empty() || filter == wanted)
     {
         return Err(Refusal::InvalidSelector(format!(
@@ -93,24 +100,24 @@ fn existing_source(
 ) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
     let existing = cx.state.queues.named(queue.unwrap_or(address));
-    let existing = existing.filter(|of| queue.is_none() || *of.address == *address);
+    let existing = existing.filter(|of| queue.is_none() || **of.address_name() == *address);
     let Some(existing) = existing else {
         return Err(Refusal::QueueMissing(open.address.clone()));
     };
     let id = existing.id();
-    let (address, name) = (existing.address.clone(), existing.name().clone());
+    let (address, name) = (existing.address_name().clone(), existing.name().clone());
     cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
     Ok(id)
 }
 
 fn anycast_source(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     open: &ConsumerOpen,
     id: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut router.cx;
+    let cx = &mut *router.cx;
     let address = cx.state.addresses.get(id);
     let address = address.ok_or_else(|| Refusal::AddressMissing(open.address.clone()))?;
     let is_anycast = |queue: &&QueueId| {
@@ -140,13 +147,13 @@ fn anycast_source(
 }
 
 fn subscription_queue(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     open: &ConsumerOpen,
     address: AddressId,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
-    let cx = &mut router.cx;
+    let cx = &mut *router.cx;
     let (name, durable, shared) = match &open.subscription {
         Subscription::Existing | Subscription::Qualified { .. } => {
             return Err(Refusal::QueueMissing(open.address.clone()));
@@ -162,8 +169,8 @@ fn subscription_queue(
     cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
     let filter: Arc<str> = filter_for(cx, from, open).into();
     if let Some(existing) = cx.state.queues.named(&name) {
-        let same = existing.address_id() == address && *existing.record.filter == *filter;
-        if !same || (!shared && !existing.consumers.is_empty()) {
+        let same = existing.address_id() == address && *existing.record().filter == *filter;
+        if !same || (!shared && !existing.consumers().is_empty()) {
             return Err(Refusal::SubscriptionInUse(name));
         }
         let id = existing.id();
@@ -181,7 +188,7 @@ fn subscription_queue(
         Permission::CreateNonDurableQueue
     };
     cx.authorize_queue(from, open.session, permission, &open.address, &name)?;
-    router.check_queue_limit(from, open.session)?;
+    check_queue_limit(router.cx, from, open.session)?;
     let bound_to = router.cx.state.addresses.get(address);
     let settings = bound_to.map(|of| of.settings.clone());
     let chosen = QueueOptionsOverrides {
@@ -200,8 +207,8 @@ fn subscription_queue(
         auto_created: false,
     };
     let id = router.create_queue(Some(from), new, turn);
-    if let Some(queue) = router.cx.state.queues.get_mut(id) {
-        queue.temporary = !durable;
+    if !durable && let Some(queue) = router.cx.state.queues.get_mut(id) {
+        queue.end_with_last_consumer();
     }
     Ok(id)
 }

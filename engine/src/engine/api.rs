@@ -13,12 +13,11 @@ use super::Engine;
 use crate::address::divert::Diverts;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
-use crate::merge::target::{MergeTarget, begin_merging, body_to_merge, merge_item};
+use crate::merge::target::{MergeTarget, begin_merging, body_to_merge};
 use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
 use crate::queue_operation::update::{reset_group, update_queue};
-use crate::routing::cluster::outbound::announce_update;
 use crate::storage::Level;
 use crate::storage::file::File;
 use crate::storage::record::merged::Progress;
@@ -32,18 +31,18 @@ impl Engine {
     /// # Errors
     /// [`Refusal::InvalidSelector`] if its filter does not parse.
     pub fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
-        self.router.create_divert(deployment)
+        self.routing.diverts.create(deployment)
     }
 
     /// Removes a divert, and returns whether it existed.
     pub fn destroy_divert(&mut self, name: &str) -> bool {
-        self.router.destroy_divert(name)
+        self.routing.diverts.destroy(name)
     }
 
     /// The queues of other nodes that messages can be routed to, each as its name followed by its node's id, with its number
     /// of consumers.
     pub fn remote_queues(&self) -> impl Iterator<Item = (Arc<str>, usize)> {
-        let bindings = &self.router.cluster.bindings;
+        let bindings = &self.cluster.bindings;
         let first = bindings.next_after(QueueId(0));
         let all = std::iter::successors(first, |it| bindings.next_after(it.id));
         all.filter(|it| bindings.is_nearest(it)).map(|it| {
@@ -54,12 +53,12 @@ impl Engine {
 
     /// All diverts.
     pub fn diverts(&self) -> &Diverts {
-        self.router.diverts()
+        &self.routing.diverts
     }
 
     /// Bytes of pages that were submitted to the disk and are not yet written.
     pub fn page_backlog(&self) -> u64 {
-        self.router.pages.write_backlog()
+        self.pages.write_backlog()
     }
 
     /// How often a queue was checked for messages to depage.
@@ -69,13 +68,13 @@ impl Engine {
 
     /// The number of queues that have a timer for a scheduled message.
     pub fn schedule_timer_count(&self) -> usize {
-        self.router.cx.alarm_count()
+        self.cx.alarm_count()
     }
 
     /// Bytes of memory in the unfinished chunks of uploads. A client can hold them indefinitely, so they count against
     /// `global-max-size`.
     pub fn upload_buffer_bytes(&self) -> u64 {
-        self.router.cx.upload_buffers
+        self.cx.upload_buffers
     }
 
     /// Bytes of large bodies that were submitted to the disk and are not yet written. The host uses it for back-pressure.
@@ -85,12 +84,13 @@ impl Engine {
 
     /// Records the state of a named lock. This cancels an operator's stop of the acceptors that depend on the lock.
     pub fn set_lock_state(&mut self, name: Arc<str>, state: LockState) {
-        self.management.set_lock_state(&self.router.cx, name, state);
+        self.management
+            .set_lock_state(&self.cx.settings, name, state);
     }
 
     /// Sets the node id that management reports.
     pub fn set_node_id(&mut self, node_id: String) {
-        self.router.cx.node_id = node_id.into();
+        self.cx.node_id = node_id.into();
     }
 
     /// Sets the topology that is announced to clients.
@@ -122,13 +122,13 @@ impl Engine {
     /// Takes the host's answer to a [`NodeRequest::Host`].
     pub fn host_answered(&mut self, ticket: Ticket, answer: HostAnswer, turn: &mut Turn<'_>) {
         self.management
-            .host_answered(&mut self.router, ticket, answer, turn);
+            .host_answered(&mut self.cx, &mut self.deployment, ticket, answer, turn);
     }
 
     /// Sets the highest format level that the other broker of the pair supports.
     pub fn set_pair_level(&mut self, level: Level) {
         self.transactions.large_commits.set_level(level);
-        self.router.cluster.set_pair_level(level);
+        self.cluster.set_pair_level(level);
     }
 
     /// Takes the pending requests that the node or the host must carry out.
@@ -152,12 +152,12 @@ impl Engine {
     /// Starts or resumes the merge of a peer's journal tail. With `parks`, its messages are not delivered: they wait for an
     /// operator on queues whose names begin with [`PARKED`](crate::merge::PARKED).
     pub fn begin_merging(&self, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
-        begin_merging(&self.router.cx, tail, parks)
+        begin_merging(&self.cx.state, tail, parks)
     }
 
     /// Allocates an id for the body of a large message that is being merged.
     pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
-        body_to_merge(&mut self.router.cx, turn)
+        body_to_merge(&mut self.cx, turn)
     }
 
     /// Merges one item from the peer. If it has a large body, that must already be stored locally under the id `body`.
@@ -172,17 +172,17 @@ impl Engine {
             item,
             Item::Record(Record::Prepared(_) | Record::CommitPart(_))
         );
-        self.router.cx.skip_ids_of_peer(turn.now.wall);
-        merge_item(&mut self.router, target, item, body, turn);
+        self.cx.skip_ids_of_peer(turn.now.wall);
+        target.merge_item(&mut router!(self), item, body, turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;
-            commits.resume(&mut self.router.cx, false);
+            commits.resume(&mut self.cx, false);
         }
     }
 
     /// Unpins a message group from its consumer, or all groups if `group` is `None`.
     pub fn reset_group(&mut self, id: QueueId, group: Option<&str>, _turn: &mut Turn<'_>) {
-        reset_group(&mut self.router.cx, id, group);
+        reset_group(&mut self.cx, id, group);
     }
 
     /// The page, if any, in which an intact entry of an unknown format was read. The broker must stop, or it would lose
@@ -193,31 +193,29 @@ impl Engine {
 
     /// Stops delivery from a queue until [`Engine::resume_queue`]. With `persist`, the pause survives a restart.
     pub fn pause_queue(&mut self, id: QueueId, persist: bool, turn: &mut Turn<'_>) {
-        pause_queue(&mut self.router.cx, id, persist, turn);
+        pause_queue(&mut self.cx, id, persist, turn);
     }
 
     /// Resumes delivery from a queue, unless its address is paused too.
     pub fn resume_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) {
-        resume_queue(&mut self.router.cx, id, turn);
+        resume_queue(&mut self.cx, id, turn);
     }
 
     /// Stops delivery from all present and future queues of an address until [`Engine::resume_address`]. With `persist`,
     /// the pause survives a restart.
     pub fn pause_address(&mut self, id: AddressId, persist: bool, turn: &mut Turn<'_>) {
-        pause_address(&mut self.router.cx, id, persist, turn);
+        pause_address(&mut self.cx, id, persist, turn);
     }
 
     /// Resumes delivery from the queues of an address, except those that are paused themselves.
     pub fn resume_address(&mut self, id: AddressId, turn: &mut Turn<'_>) {
-        resume_address(&mut self.router.cx, id, turn);
+        resume_address(&mut self.cx, id, turn);
     }
 
     /// Removes all messages of a queue that are not in delivery, counts them as killed, and returns their number. The purge
     /// takes one turn per few thousand messages, and delivery pauses until it ends. Messages that arrive meanwhile stay.
     pub fn purge_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) -> u64 {
-        self.router
-            .purges
-            .purge_queue(&mut self.router.cx, id, turn)
+        self.purges.purge_queue(&mut self.cx, id, turn)
     }
 
     /// Updates a queue, keeping its messages and consumers. A refused update changes nothing.
@@ -231,21 +229,22 @@ impl Engine {
         update: QueueUpdate,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        update_queue(&mut self.router.cx, id, update, turn)?;
-        announce_update(&mut self.router, id, turn);
+        update_queue(&mut self.cx, id, update, turn)?;
+        self.cluster
+            .announce_update(&mut self.cx, &mut self.pages, id, turn);
         Ok(())
     }
 
     /// The number of client connections.
     pub fn client_count(&self) -> usize {
-        self.router.cx.client_count()
+        self.cx.client_count()
     }
 
     /// Takes the page and body files that no record has needed since the last call. A backup, which only applies records,
     /// deletes its files this way.
     pub fn take_unneeded_files(&mut self) -> Vec<File> {
-        let pages = self.router.cx.state.pages.take_done().into_iter();
-        let bodies = self.router.cx.state.take_unneeded_bodies().into_iter();
+        let pages = self.cx.state.pages.take_done().into_iter();
+        let bodies = self.cx.state.take_unneeded_bodies().into_iter();
         let pages = pages.map(|(id, _)| File::Page(id));
         pages.chain(bodies.map(File::Body)).collect()
     }
@@ -263,6 +262,6 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
         self.transactions
-            .end_branch_heuristically(&mut self.router, None, xid, how, turn)
+            .end_branch_heuristically(&mut router!(self), None, xid, how, turn)
     }
 }

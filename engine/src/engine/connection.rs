@@ -10,7 +10,6 @@ use super::Engine;
 use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::large_message::download::close_downloads;
-use crate::routing::advisory;
 use crate::routing::plugin_events::report_connection;
 use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
@@ -18,7 +17,7 @@ use crate::turn::Turn;
 impl Engine {
     /// Registers a new connection.
     pub fn connected(&mut self, client: ConnectionId) {
-        self.router.cx.clients.insert(client, Box::default());
+        self.cx.clients.insert(client, Box::default());
         self.management.count_connection();
     }
 
@@ -32,25 +31,25 @@ impl Engine {
         if facts.protocol == ConnectionFacts::OUTGOING {
             self.mark_outgoing(client);
         }
-        if let Some(client) = self.router.cx.clients.get_mut(client) {
+        if let Some(client) = self.cx.clients.get_mut(client) {
             client.facts = facts;
             client.since = turn.now.wall;
         }
-        self.router.cx.audit_connection(client, true, turn);
-        report_connection(&mut self.router, client, true, turn);
+        self.cx.audit_connection(client, true, turn);
+        report_connection(&mut router!(self), client, true, turn);
     }
 
     /// Reports that no login module authenticated a client, for the audit log and notifications.
     pub fn login_failed(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
-        self.router.cx.authentications.failed += 1;
-        self.router.notify_of_failed_login(client, user, turn);
+        self.cx.authentications.failed += 1;
+        router!(self).notify_of_failed_login(client, user, turn);
     }
 
     /// Removes a connection after its deferred commands: rolls back its open transactions and returns its unsettled
     /// deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        let is_known = self.router.cx.clients.contains_key(client);
-        let must_wait = is_known && self.deferred.must_wait(&self.router.cx, client);
+        let is_known = self.cx.clients.contains_key(client);
+        let must_wait = is_known && self.deferred.must_wait(&self.cx, client);
         if must_wait || !self.close_connection(client, turn) && is_known {
             self.deferred.push_disconnection(client);
         }
@@ -58,7 +57,7 @@ impl Engine {
 
     /// Closes a connection. Returns false if the work budget ended first or its jobs go on; another call continues.
     pub(super) fn close_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
-        let is_released = match self.router.cx.client_session_of(client) {
+        let is_released = match self.cx.client_session_of(client) {
             // The next connection of an MQTT client may take the same queues as soon as this one has left the session.
             Some(_) => {
                 self.close_surplus_consumers(client, true, turn)
@@ -66,7 +65,7 @@ impl Engine {
             }
             None => self.release_connection(client, turn),
         };
-        let is_closed = is_released && self.router.cx.jobs_of(client) == 0;
+        let is_closed = is_released && self.cx.jobs_of(client) == 0;
         if is_closed {
             self.remove_connection(client, turn);
         }
@@ -81,14 +80,20 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> bool {
         const AT_ONCE: usize = 256;
-        while let Some(state) = self.router.cx.clients.get(client)
+        while let Some(state) = self.cx.clients.get(client)
             && state.consumers.len() > AT_ONCE
             && let Some((&id, _)) = state.consumers.last_key_value()
         {
-            if self.router.cx.is_exhausted() {
+            if self.cx.is_exhausted() {
                 return false;
             }
-            close_consumer(&mut self.router, (client, id), lost, turn);
+            close_consumer(
+                &mut router!(self),
+                &mut self.purges,
+                (client, id),
+                lost,
+                turn,
+            );
         }
         true
     }
@@ -96,60 +101,75 @@ impl Engine {
     /// Ends a connection's transactions, consumers, transfers and temporary queues. Returns false if the work budget ended
     /// first.
     fn release_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
-        let state = self.router.cx.clients.get_mut(client);
+        let state = self.cx.clients.get_mut(client);
         if !state.is_some_and(|state| std::mem::replace(&mut state.is_closing, true)) {
             self.begin_release(client, turn);
         }
         if !self.close_consumers(client, None, true, turn) {
             return false;
         }
-        self.large
-            .abort_uploads(&mut self.router.cx, client, None, turn);
-        close_downloads(&mut self.router.cx, client);
-        self.router.delete_temporary(client, turn)
+        self.large.abort_uploads(&mut self.cx, client, None, turn);
+        close_downloads(&mut self.cx, client);
+        router!(self).delete_temporary(client, turn)
     }
 
     fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        self.router.cx.spend(2);
-        self.mqtt_sessions
-            .disconnect_session(&mut self.router, client, turn);
-        self.router.cx.audit_connection(client, false, turn);
-        let Some(state) = self.router.cx.clients.get(client) else {
+        self.cx.spend(2);
+        self.mqtt_sessions.disconnect_session(
+            &mut router!(self),
+            &mut self.flow,
+            &mut self.purges,
+            client,
+            turn,
+        );
+        self.cx.audit_connection(client, false, turn);
+        let Some(state) = self.cx.clients.get(client) else {
             return;
         };
         for id in Vec::from_iter(state.transactions.keys().copied()) {
             self.transactions
-                .rollback_transaction(&mut self.router, client, id, None, turn);
+                .rollback_transaction(&mut router!(self), client, id, None, turn);
         }
         self.transactions
-            .lose_branches(&mut self.router, client, None, turn);
-        self.termini
-            .leave_termini(&mut self.router, client, None, true, turn);
+            .lose_branches(&mut router!(self), client, None, turn);
+        self.termini.leave_termini(
+            &mut router!(self),
+            &mut self.purges,
+            client,
+            None,
+            true,
+            turn,
+        );
     }
 
     fn remove_connection(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        if !self.router.cx.clients.contains_key(client) {
+        if !self.cx.clients.contains_key(client) {
             return;
         }
-        advisory::advise_of_disconnection(&mut self.router, client, turn);
+        self.routing.advisories.advise_of_disconnection(
+            &mut self.cx,
+            &mut self.pages,
+            client,
+            turn,
+        );
         self.connection_names.forget(client);
-        self.router.flow.forget_credit_requests(client);
-        let state = self.router.cx.clients.get(client);
+        self.flow.forget_credit_requests(client);
+        let state = self.cx.clients.get(client);
         let sessions = state.map(|state| state.sessions.keys().copied());
         for session in sessions.map(Vec::from_iter).unwrap_or_default() {
             let lost = Change::Closed { failed: true };
-            self.router.cx.log_session(client, session, lost, turn);
-            self.router.notify_of_session(client, session, false, turn);
+            self.cx.log_session(client, session, lost, turn);
+            router!(self).notify_of_session(client, session, false, turn);
         }
-        report_connection(&mut self.router, client, false, turn);
-        let state = self.router.cx.clients.remove(client).unwrap_or_default();
+        report_connection(&mut router!(self), client, false, turn);
+        let state = self.cx.clients.remove(client).unwrap_or_default();
         for session in state.sessions.into_values() {
             self.metadata.forget(*session);
         }
-        self.router.cx.blocks.forget(client);
-        if let Some(forwarded) = self.router.cx.outgoing.remove(&client) {
+        self.cx.blocks.forget(client);
+        if let Some(forwarded) = self.cx.outgoing.remove(&client) {
             self.bridges
-                .connection_closed(&mut self.router, client, forwarded, turn);
+                .connection_closed(&mut router!(self), client, forwarded, turn);
         }
     }
 
@@ -161,7 +181,7 @@ impl Engine {
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) {
-        let user = self.router.cx.user_of(from, session);
+        let user = self.cx.user_of(from, session);
         if let Some(former) = self.connection_names.claim(from, (user, name)) {
             turn.events.push((former, Event::Stopping));
             // The client's next commands need the former connection's consumers and names, and it repeats what was not
@@ -175,8 +195,8 @@ impl Engine {
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
         self.bridges.shut_down();
-        self.scale_downs.shut_down(&self.router.cx, turn);
-        let clients = self.router.cx.clients.keys();
+        self.scale_downs.shut_down(&self.cx, turn);
+        let clients = self.cx.clients.keys();
         turn.events
             .extend(clients.map(|client| (client, Event::Stopping)));
     }

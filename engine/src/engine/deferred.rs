@@ -161,8 +161,7 @@ impl Engine {
     /// The number of connections whose end has not been reported.
     pub fn connected_count(&self) -> usize {
         let backlogs = self.deferred.by_client.iter();
-        let ended =
-            backlogs.filter(|(id, it)| it.has_disconnected && !self.router.cx.is_outgoing(**id));
+        let ended = backlogs.filter(|(id, it)| it.has_disconnected && !self.cx.is_outgoing(**id));
         self.client_count() - ended.count()
     }
 
@@ -171,21 +170,21 @@ impl Engine {
         const SHARES_MAX: usize = 64;
         let waiting = self.deferred.by_client.len();
         let shares = waiting.clamp(1, SHARES_MAX) as u64;
-        let share = self.router.cx.state.work.budget().div_ceil(shares);
+        let share = self.cx.state.work.budget().div_ceil(shares);
         for _ in 0..waiting {
             let all = &self.deferred.by_client;
             let next = all.range(self.deferred.next..).next();
             let Some((&client, _)) = next.or_else(|| all.first_key_value()) else {
                 return;
             };
-            let work = &mut self.router.cx.state.work;
+            let work = &mut self.cx.state.work;
             if work.is_exhausted() {
                 return;
             }
             let (left, before) = (work.allow(share), work.done());
             self.deferred.next = ConnectionId(client.0.wrapping_add(1));
             self.continue_input_of(client, turn);
-            let work = &mut self.router.cx.state.work;
+            let work = &mut self.cx.state.work;
             work.allow(left.saturating_sub(work.done() - before));
         }
     }
@@ -193,8 +192,8 @@ impl Engine {
     fn continue_input_of(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         while let Some(backlog) = self.deferred.by_client.get_mut(&client)
             && backlog.debt == 0
-            && self.router.cx.jobs_of(client) == 0
-            && !self.router.cx.is_exhausted()
+            && self.cx.jobs_of(client) == 0
+            && !self.cx.is_exhausted()
         {
             let has_disconnected = backlog.has_disconnected;
             if let Some(session) = backlog.closing_session.take() {

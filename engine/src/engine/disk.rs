@@ -8,16 +8,15 @@ use super::Engine;
 use crate::flow_control::DiskSpace;
 use crate::notice::Notice;
 use crate::paging::damage::skip_unreadable;
-use crate::routing::Router;
 use crate::storage::request::{LargeCompletion, PageCompletion};
 use crate::turn::Turn;
 
 impl Engine {
     /// The host has measured the disk. Writes that it has not completed count against the new figures.
     pub fn disk_space(&mut self, space: DiskSpace, turn: &mut Turn<'_>) {
-        let Router {
+        let Self {
             cx, pages, flow, ..
-        } = &mut self.router;
+        } = self;
         let under_way =
             turn.storage.backlog() + self.large.unwritten_bytes() + pages.write_backlog();
         flow.set_disk_space(cx, pages, space, under_way, turn);
@@ -27,17 +26,17 @@ impl Engine {
     /// every address follows its `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.record_disk_usage(total, free);
-        let Router {
+        let Self {
             cx, pages, flow, ..
-        } = &mut self.router;
+        } = self;
         flow.set_disk_usage(cx, pages, total, free, turn);
     }
 
     /// Handles the completion of a page request.
     pub fn page_completed(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
-        let Router { cx, pages, .. } = &mut self.router;
+        let Self { cx, pages, .. } = self;
         match completion {
-            PageCompletion::Pages(files) => pages.delete_unknown(cx, &files, turn),
+            PageCompletion::Pages(files) => pages.delete_unknown(&cx.state, &files, turn),
             PageCompletion::Appended(_, bytes) => pages.page_appended(bytes),
             PageCompletion::Sealed(id) => pages.page_sealed(cx, id, turn),
             PageCompletion::Read {
@@ -56,8 +55,7 @@ impl Engine {
 
     /// Handles the completion of a request for the body of a large message.
     pub fn large_completed(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
-        self.large
-            .handle_completion(&mut self.router.cx, completion, turn);
+        self.large.handle_completion(&mut self.cx, completion, turn);
     }
 
     /// Passes a page chunk to the browsers, bulk operation and queues that wait for it.
@@ -68,29 +66,31 @@ impl Engine {
         self.consumers.finish_browser_reads(read.browsers.len());
         for browser in read.browsers {
             self.consumers
-                .browse_chunk(&mut self.router.cx, browser, chunk, bytes, turn);
+                .browse_chunk(&mut self.cx.state, browser, chunk, bytes, turn);
         }
         self.management
-            .scan_chunk(&mut self.router, chunk, bytes, turn);
+            .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
         for (id, purpose) in read.readers {
             self.depager
-                .read_chunk(&mut self.router.cx, id, purpose, chunk, bytes, turn);
+                .read_chunk(&mut self.cx, id, purpose, chunk, bytes, turn);
         }
     }
 
     /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
     fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
-        let cx = &mut self.router.cx;
+        let cx = &mut self.cx;
         let read = self.depager.finish_read(page, offset);
         let Some(read) = self
             .depager
-            .schedule_retry(cx, (page, offset), read, why, turn)
+            .schedule_retry(&cx.state, (page, offset), read, why, turn)
         else {
             return;
         };
         self.consumers.finish_browser_reads(read.browsers.len());
-        self.consumers.browse_past(cx, page, &read.browsers);
-        self.management.skip_unreadable_chunk(cx, page, offset);
+        self.consumers
+            .browse_past(&mut cx.state, page, &read.browsers);
+        self.management
+            .skip_unreadable_chunk(&cx.state, page, offset);
         for (id, purpose) in read.readers {
             skip_unreadable(cx, id, purpose, (page, offset), why, turn);
         }

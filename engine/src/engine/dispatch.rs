@@ -32,7 +32,7 @@ impl Engine {
     pub(super) fn dispatch_rounds(&mut self, turn: &mut Turn<'_>) {
         for _ in 0..ROUNDS {
             self.dispatch(turn);
-            let (other_reads, cx) = (self.other_page_reads(), &mut self.router.cx);
+            let (other_reads, cx) = (self.other_page_reads(), &mut self.cx);
             // Depaging has a budget of its own, or busy queues would keep it from running.
             let left = cx.state.work.allow(cx.state.work.budget() / ROUNDS);
             let depaged = self.depager.depage(cx, other_reads, turn);
@@ -46,13 +46,13 @@ impl Engine {
 
     /// Moves the messages that dispatch or the scan has found expired.
     pub(super) fn expire_found(&mut self, turn: &mut Turn<'_>) {
-        while !self.router.cx.is_exhausted()
-            && let Some((queue, message)) = self.router.cx.expired.pop_front()
+        while !self.cx.is_exhausted()
+            && let Some((queue, message)) = self.cx.expired.pop_front()
         {
-            self.router.cx.spend(EXPIRY);
-            expire_message(&mut self.router, queue, message, turn);
+            self.cx.spend(EXPIRY);
+            expire_message(&mut router!(self), queue, message, turn);
         }
-        release_capacity(&mut self.router.cx.expired);
+        release_capacity(&mut self.cx.expired);
     }
 
     /// Page reads under way for browsers and bulk operations.
@@ -62,8 +62,8 @@ impl Engine {
 
     /// Dispatches from the marked queues, each once. It starts where the budget last ended, so that every queue has its turn.
     fn dispatch(&mut self, turn: &mut Turn<'_>) {
-        for _ in 0..self.router.cx.dirty.len() {
-            let cx = &mut self.router.cx;
+        for _ in 0..self.cx.dirty.len() {
+            let cx = &mut self.cx;
             if cx.is_exhausted() {
                 return;
             }
@@ -73,15 +73,15 @@ impl Engine {
             };
             cx.dirty.remove(&id);
             self.next_to_dispatch = QueueId(id.0 + 1);
-            dispatch_from(&mut self.router, id, turn);
+            dispatch_from(&mut router!(self), id, turn);
         }
         self.next_to_dispatch = QueueId(0);
     }
 }
 
 /// Delivers one portion of a queue's ready messages to consumers with credit.
-fn dispatch_from(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
-    let cx = &mut router.cx;
+fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
+    let cx = &mut *router.cx;
     let limits = RoundLimits {
         unsettled: cx.settings.limits.unsettled,
         deliveries: cx.state.work.portion(),

@@ -6,11 +6,7 @@ use hind_model::time::{Instant, Now};
 use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
-use crate::routing::cluster::grouping_handler::{expire_groups, grouping_deadline};
 use crate::routing::cluster::inbound::continue_review;
-use crate::routing::cluster::mqtt::{has_mqtt_to_share, share_mqtt};
-use crate::routing::cluster::outbound::{can_list, continue_lists};
-use crate::routing::cluster::redistribute::{has_reviews, review_queues};
 use crate::transaction::end::continue_settlements;
 use crate::turn::Turn;
 
@@ -25,8 +21,8 @@ const JOBS: &[Job] = &[
     // Scheduled delivery.
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, now| Some(now.at_wall(engine.router.cx.next_alarm()?)),
-        run: |engine, turn| engine.router.cx.release_scheduled(turn.now),
+        deadline: |engine, now| Some(now.at_wall(engine.cx.next_alarm()?)),
+        run: |engine, turn| engine.cx.release_scheduled(turn.now),
     },
     // MQTT sessions that a new connection waits to take over.
     Job {
@@ -34,24 +30,30 @@ const JOBS: &[Job] = &[
         deadline: |engine, _| engine.mqtt_sessions.deadline(),
         run: |engine, turn| {
             let is_leaving = |client| engine.deferred.is_leaving(client);
-            engine
-                .mqtt_sessions
-                .expire_takeovers(&mut engine.router, is_leaving, turn)
+            engine.mqtt_sessions.expire_takeovers(
+                &mut router!(engine),
+                &mut engine.flow,
+                &mut engine.purges,
+                is_leaving,
+                turn,
+            )
         },
     },
     // Expiry of MQTT sessions, and delayed wills.
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, now| {
-            Some(now.at_wall(engine.router.cx.state.client_sessions.next_alarm()?))
-        },
-        run: |engine, turn| expire_client_sessions(&mut engine.router, turn),
+        deadline: |engine, now| Some(now.at_wall(engine.cx.state.client_sessions.next_alarm()?)),
+        run: |engine, turn| expire_client_sessions(&mut router!(engine), &mut engine.flow, turn),
     },
     // Expiry of AMQP termini.
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.termini.deadline(),
-        run: |engine, turn| engine.termini.expire_termini(&mut engine.router, turn),
+        run: |engine, turn| {
+            engine
+                .termini
+                .expire_termini(&mut router!(engine), &mut engine.purges, turn)
+        },
     },
     // Timeouts of local transactions and XA branches.
     Job {
@@ -60,7 +62,7 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .transactions
-                .time_out_transactions(&mut engine.router, turn)
+                .time_out_transactions(&mut router!(engine), turn)
         },
     },
     // Slow consumer detection.
@@ -70,20 +72,24 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .consumers
-                .check_slow_consumers(&mut engine.router, turn)
+                .check_slow_consumers(&mut router!(engine), turn)
         },
     },
     // `message-expiry-scan-period`
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.scans.expiry_due,
-        run: |Engine { scans, router, .. }, turn| scans.run_expiry_scan(router, turn),
+        run: |engine, turn| {
+            engine
+                .scans
+                .run_expiry_scan(&mut engine.cx, &engine.cluster, turn)
+        },
     },
     // `address-queue-scan-period`
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.scans.address_due,
-        run: |Engine { scans, router, .. }, turn| scans.run_address_scan(router, turn),
+        run: |engine, turn| engine.scans.run_address_scan(&mut router!(engine), turn),
     },
     // `message-counter-sample-period`
     Job {
@@ -93,32 +99,40 @@ const JOBS: &[Job] = &[
             engine
                 .management
                 .sampler
-                .run(&mut engine.router.cx, turn.now)
+                .run(&mut engine.cx.state, turn.now)
         },
     },
     // The retries of bridges, and their time limit for finishing.
     Job {
         trigger: Trigger::Timer,
         deadline: |engine, _| engine.bridges.deadline(),
-        run: |engine, turn| engine.bridges.expire(&mut engine.router, turn),
+        run: |engine, turn| engine.bridges.expire(&mut router!(engine), turn),
     },
     // The timeouts of the grouping handler.
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, now| grouping_deadline(&engine.router, now),
-        run: |engine, turn| expire_groups(&mut engine.router, turn),
+        deadline: |engine, now| engine.cluster.grouping_deadline(now),
+        run: |engine, turn| {
+            engine
+                .cluster
+                .expire_groups(&mut engine.cx, &mut engine.pages, turn)
+        },
     },
     // `redistribution-delay`
     Job {
         trigger: Trigger::Timer,
-        deadline: |engine, _| engine.router.cluster.redistribution.deadline(),
-        run: |engine, turn| review_queues(&mut engine.router, turn),
+        deadline: |engine, _| engine.cluster.redistribution.deadline(),
+        run: |engine, turn| {
+            engine
+                .cluster
+                .review_queues(&mut engine.cx, &engine.deployment, turn)
+        },
     },
     // Settlements and rollbacks of many messages.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.settlements.is_empty()),
-        deadline: |engine, now| at_once(!engine.router.cx.settlements.is_empty(), now),
-        run: |engine, turn| continue_settlements(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| !engine.cx.settlements.is_empty()),
+        deadline: |engine, now| at_once(!engine.cx.settlements.is_empty(), now),
+        run: |engine, turn| continue_settlements(&mut router!(engine), turn),
     },
     // Large commits and XA branches.
     Job {
@@ -127,133 +141,166 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .transactions
-                .continue_large_commit(&mut engine.router, turn)
+                .continue_large_commit(&mut router!(engine), &engine.flow, turn)
         },
     },
     // Sends to thousands of queues: matching the queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.fan_outs.is_matching()),
-        deadline: |engine, now| at_once(engine.router.fan_outs.is_matching(), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.routing.fan_outs.is_matching()),
+        deadline: |engine, now| at_once(engine.routing.fan_outs.is_matching(), now),
         run: Engine::continue_postponed_sends,
     },
     // Sends to thousands of queues: putting the message on them.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.fan_outs.is_enqueuing()),
-        deadline: |engine, now| at_once(engine.router.fan_outs.is_enqueuing(), now),
-        run: |engine, turn| engine.router.continue_enqueuing(turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.routing.fan_outs.is_enqueuing()),
+        deadline: |engine, now| at_once(engine.routing.fan_outs.is_enqueuing(), now),
+        run: |engine, turn| {
+            engine
+                .routing
+                .fan_outs
+                .continue_enqueuing(&mut engine.cx, turn)
+        },
     },
     // Addresses that are deleted with many queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.is_deleting_addresses()),
-        deadline: |engine, now| at_once(engine.router.is_deleting_addresses(), now),
-        run: |engine, turn| engine.router.continue_deletion(turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.deletions.is_busy()),
+        deadline: |engine, now| at_once(engine.deletions.is_busy(), now),
+        run: |engine, turn| {
+            engine
+                .deletions
+                .continue_deletion(&mut router!(engine), turn)
+        },
     },
     // A reload, or a changed address setting.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.is_deploying()),
-        deadline: |engine, now| at_once(engine.router.is_deploying(), now),
-        run: |engine, turn| engine.router.continue_deployment(turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.deployment.is_deploying()),
+        deadline: |engine, now| at_once(engine.deployment.is_deploying(), now),
+        run: |engine, turn| {
+            engine
+                .deployment
+                .continue_deployment(&mut router!(engine), turn)
+        },
     },
     // Management lists, and replies that wait for one of the jobs above.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.router.cx)),
-        deadline: |engine, now| at_once(engine.management.can_reply(&engine.router.cx), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.cx)),
+        deadline: |engine, now| at_once(engine.management.can_reply(&engine.cx), now),
         run: |engine, turn| {
             engine
                 .management
-                .continue_replies(&mut engine.router, &engine.bridges, turn)
+                .continue_replies(&mut router!(engine), &engine.bridges, turn)
         },
     },
     // CONNECTs that have waited for the end of an MQTT session.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.mqtt_sessions.can_retry(&engine.router.cx)),
-        deadline: |engine, now| at_once(engine.mqtt_sessions.can_retry(&engine.router.cx), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.mqtt_sessions.can_retry(&engine.cx.state)),
+        deadline: |engine, now| at_once(engine.mqtt_sessions.can_retry(&engine.cx.state), now),
         run: |engine, turn| {
             engine
                 .mqtt_sessions
-                .retry_after_end(&mut engine.router, turn)
+                .retry_after_end(&mut router!(engine), &mut engine.flow, turn)
         },
     },
     // Deferred commands and disconnections.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.deferred.is_ready(&engine.router.cx)),
-        deadline: |engine, now| at_once(engine.deferred.is_ready(&engine.router.cx), now),
+        trigger: Trigger::EndOfTurn(|engine| engine.deferred.is_ready(&engine.cx)),
+        deadline: |engine, now| at_once(engine.deferred.is_ready(&engine.cx), now),
         run: Engine::continue_deferred,
     },
     // Retained messages for new subscriptions.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_retained_copies()),
-        deadline: |engine, now| at_once(engine.consumers.can_copy(&engine.router.cx), now),
-        run: |engine, turn| engine.consumers.copy_retained(&mut engine.router, turn),
+        deadline: |engine, now| at_once(engine.consumers.can_copy(&engine.cx.state), now),
+        run: |engine, turn| engine.consumers.copy_retained(&mut router!(engine), turn),
     },
     // Bulk queue operations.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.management.has_bulk_operations()),
         deadline: |engine, now| at_once(engine.management.has_bulk_operations(), now),
         run: |engine, turn| {
-            engine
-                .management
-                .continue_bulk_operation(&mut engine.router, &mut engine.depager, turn)
+            engine.management.continue_bulk_operation(
+                &mut router!(engine),
+                &engine.flow,
+                &mut engine.depager,
+                turn,
+            )
         },
     },
     // Messages of retroactive addresses for new queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.has_retroactive_copies()),
-        deadline: |engine, now| at_once(engine.router.has_retroactive_copies(), now),
-        run: |engine, turn| engine.router.copy_retroactive(turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.routing.has_retroactive_copies()),
+        deadline: |engine, now| at_once(engine.routing.has_retroactive_copies(), now),
+        run: |engine, turn| router!(engine).copy_retroactive(turn),
     },
     // The lists of all bindings for cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| can_list(&engine.router)),
-        deadline: |engine, now| at_once(can_list(&engine.router), now),
-        run: |engine, turn| continue_lists(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.cluster.can_list(&engine.cx.state)),
+        deadline: |engine, now| at_once(engine.cluster.can_list(&engine.cx.state), now),
+        run: |engine, turn| {
+            engine
+                .cluster
+                .continue_lists(&mut engine.cx, &mut engine.pages, turn)
+        },
     },
     // Outdated bindings of cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.cluster.review.is_some()),
-        deadline: |engine, now| at_once(engine.router.cluster.review.is_some(), now),
-        run: |engine, turn| continue_review(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.cluster.review.is_some()),
+        deadline: |engine, now| at_once(engine.cluster.review.is_some(), now),
+        run: |engine, turn| continue_review(&mut router!(engine), turn),
     },
     // Queues whose redistribution may start, change or continue.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| has_reviews(&engine.router)),
-        deadline: |engine, now| at_once(has_reviews(&engine.router), now),
-        run: |engine, turn| review_queues(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| {
+            engine
+                .cluster
+                .has_reviews(&engine.cx.state, &engine.deployment)
+        }),
+        deadline: |engine, now| {
+            at_once(
+                engine
+                    .cluster
+                    .has_reviews(&engine.cx.state, &engine.deployment),
+                now,
+            )
+        },
+        run: |engine, turn| {
+            engine
+                .cluster
+                .review_queues(&mut engine.cx, &engine.deployment, turn)
+        },
     },
     // MQTT client ids and retained messages for cluster members.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| has_mqtt_to_share(&engine.router)),
-        deadline: |engine, now| at_once(has_mqtt_to_share(&engine.router), now),
-        run: |engine, turn| share_mqtt(&mut engine.router, turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.cluster.has_mqtt_to_share(&engine.cx.state)),
+        deadline: |engine, now| at_once(engine.cluster.has_mqtt_to_share(&engine.cx.state), now),
+        run: |engine, turn| {
+            engine
+                .cluster
+                .share_mqtt(&mut engine.cx, &mut engine.pages, turn)
+        },
     },
     // Notifications of denied permissions.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.denied.is_empty()),
+        trigger: Trigger::EndOfTurn(|engine| !engine.cx.denied.is_empty()),
         deadline: |_, _| None,
-        run: |engine, turn| engine.router.notify_of_denied(turn),
+        run: |engine, turn| router!(engine).notify_of_denied(turn),
     },
     // Purges.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.purges.is_busy()),
-        deadline: |engine, now| at_once(engine.router.purges.is_busy(), now),
-        run: |Engine { router, .. }, turn| router.purges.continue_purges(&mut router.cx, turn),
+        trigger: Trigger::EndOfTurn(|engine| engine.purges.is_busy()),
+        deadline: |engine, now| at_once(engine.purges.is_busy(), now),
+        run: |engine, turn| engine.purges.continue_purges(&mut engine.cx, turn),
     },
     // The backlog of deleted queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.cx.state.has_deleted_backlog()),
-        deadline: |engine, now| at_once(engine.router.cx.state.has_deleted_backlog(), now),
-        run: |engine, turn| {
-            engine
-                .router
-                .cx
-                .state
-                .clear_deleted_backlog(turn.storage.live())
-        },
+        trigger: Trigger::EndOfTurn(|engine| engine.cx.state.has_deleted_backlog()),
+        deadline: |engine, now| at_once(engine.cx.state.has_deleted_backlog(), now),
+        run: |engine, turn| engine.cx.state.clear_deleted_backlog(turn.storage.live()),
     },
     // Expired messages that dispatch has had no budget for.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.router.cx.expired.is_empty()),
-        deadline: |engine, now| at_once(!engine.router.cx.expired.is_empty(), now),
+        trigger: Trigger::EndOfTurn(|engine| !engine.cx.expired.is_empty()),
+        deadline: |engine, now| at_once(!engine.cx.expired.is_empty(), now),
         run: Engine::expire_found,
     },
     // Scale-down: this node's own, and the messages for members that have scaled down.
@@ -275,61 +322,56 @@ const JOBS: &[Job] = &[
         run: |engine, turn| {
             engine
                 .consumers
-                .browse(&mut engine.router.cx, &mut engine.depager, turn)
+                .browse(&mut engine.cx.state, &mut engine.depager, turn)
         },
     },
     // Replies to consumer flushes.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_flushes()),
         deadline: |_, _| None,
-        run: |engine, turn| engine.consumers.end_flushes(&mut engine.router.cx, turn),
+        run: |engine, turn| engine.consumers.end_flushes(&mut engine.cx, turn),
     },
     // Cluster bridges for a changed topology, and messages for members. The node takes requests only once in a turn.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.bridges.has_cluster_work(&engine.router)),
-        deadline: |Engine {
-                       bridges, router, ..
-                   },
-                   now| {
-            at_once(
-                bridges.has_cluster_work(router) || bridges.has_requests(),
-                now,
-            )
+        trigger: Trigger::EndOfTurn(|engine| engine.bridges.has_cluster_work(&engine.cluster)),
+        deadline: |engine, now| {
+            let has_work = engine.bridges.has_cluster_work(&engine.cluster);
+            at_once(has_work || engine.bridges.has_requests(), now)
         },
-        run: |engine, turn| engine.bridges.serve_cluster(&mut engine.router, turn),
+        run: |engine, turn| engine.bridges.serve_cluster(&mut router!(engine), turn),
     },
     // Page writes and page cursors.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |Engine { router, .. }, turn| router.pages.finish_pages(&mut router.cx, turn),
+        run: |engine, turn| engine.pages.finish_pages(&mut engine.cx, turn),
     },
     // Blocked producers.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.flow.has_blocked_addresses()),
+        trigger: Trigger::EndOfTurn(|engine| engine.flow.has_blocked_addresses()),
         deadline: |_, _| None,
-        run: |Engine { router, .. }, turn| router.flow.unblock(&mut router.cx, &router.pages, turn),
+        run: |engine, turn| engine.flow.unblock(&mut engine.cx, &engine.pages, turn),
     },
     // The log lines about `global-max-size`.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |Engine { router, .. }, turn| router.flow.note_global_limit(&router.cx, turn),
+        run: |engine, turn| engine.flow.note_global_limit(&engine.cx, turn),
     },
     // Large bodies that no message refers to.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |engine, turn| delete_unreferenced(&mut engine.router.cx, turn),
+        run: |engine, turn| delete_unreferenced(&mut engine.cx, turn),
     },
     // Free disk space.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
-        run: |Engine { router, .. }, turn| {
-            router
+        run: |engine, turn| {
+            engine
                 .flow
-                .check_disk_budget(&mut router.cx, &router.pages, turn)
+                .check_disk_budget(&mut engine.cx, &engine.pages, turn)
         },
     },
     // Compaction.
@@ -383,14 +425,14 @@ impl Engine {
     /// Starts a turn in which the commands, and each background job, may use `budget` units of [work](crate::work). The
     /// rest is left for later turns, which [`Engine::deadline`] asks for. An engine without this call has no budget.
     pub fn begin_turn(&mut self, budget: u64) {
-        self.router.cx.state.work.begin_turn(budget);
+        self.cx.state.work.begin_turn(budget);
         self.usage = JobUsage::default();
         self.deferred.pay_debts(budget);
     }
 
     /// The units of [work](crate::work) that the engine has done.
     pub fn work_done(&self) -> u64 {
-        self.router.cx.state.work.done()
+        self.cx.state.work.done()
     }
 
     /// Runs the timers, after a deadline has passed.
@@ -407,7 +449,7 @@ impl Engine {
         if self.failed {
             return;
         }
-        self.router.cx.denials.set_time(turn.now.wall);
+        self.cx.denials.set_time(turn.now.wall);
         for (place, job) in JOBS.iter().enumerate() {
             if matches!(job.trigger, Trigger::EndOfTurn(has_work) if has_work(self)) {
                 self.run_job(place, turn);
@@ -419,7 +461,7 @@ impl Engine {
     fn run_job(&mut self, place: usize, turn: &mut Turn<'_>) {
         let job = &JOBS[place];
         let is_due = |at: Instant| at <= turn.now.monotonic;
-        let is_spent = self.usage.0[place] >= self.router.cx.state.work.budget();
+        let is_spent = self.usage.0[place] >= self.cx.state.work.budget();
         if !(is_spent && (job.deadline)(self, turn.now).is_some_and(is_due)) {
             self.metered(place, |engine| (job.run)(engine, turn));
         }
@@ -427,31 +469,28 @@ impl Engine {
 
     /// Runs `action` with what is left of a job's budget.
     pub(super) fn metered(&mut self, job: usize, action: impl FnOnce(&mut Self)) {
-        let work = &mut self.router.cx.state.work;
+        let work = &mut self.cx.state.work;
         let allowed = work.budget().saturating_sub(self.usage.0[job]);
         let (left, before) = (work.allow(allowed), work.done());
         action(self);
-        let work = &mut self.router.cx.state.work;
+        let work = &mut self.cx.state.work;
         self.usage.0[job] += work.done() - before;
         work.allow(left);
     }
 
     /// Runs work that must not be interrupted. It still counts against the caller's budget.
     pub(super) fn unmetered<T>(&mut self, action: impl FnOnce(&mut Self) -> T) -> T {
-        let work = &mut self.router.cx.state.work;
+        let work = &mut self.cx.state.work;
         let (left, before) = (work.allow(u64::MAX), work.done());
         let result = action(self);
-        let work = &mut self.router.cx.state.work;
+        let work = &mut self.cx.state.work;
         work.allow(left.saturating_sub(work.done() - before));
         result
     }
 }
 
 fn can_commit(engine: &Engine) -> bool {
-    engine
-        .transactions
-        .large_commits
-        .is_ready(&engine.router.cx)
+    engine.transactions.large_commits.is_ready(&engine.cx)
 }
 
 fn at_once(has_work: bool, now: Now) -> Option<Instant> {
@@ -459,7 +498,7 @@ fn at_once(has_work: bool, now: Now) -> Option<Instant> {
 }
 
 fn dispatch_deadline(engine: &Engine, now: Now) -> Option<Instant> {
-    let cx = &engine.router.cx;
+    let cx = &engine.cx;
     let retry = || engine.depager.retry_deadline(engine.other_page_reads());
     at_once(!cx.dirty.is_empty() || !cx.to_depage.is_empty(), now).or_else(retry)
 }

@@ -18,7 +18,7 @@ impl Engine {
     pub fn outgoing_ended(&mut self, number: u64, reason: String, turn: &mut Turn<'_>) {
         match Dialer::has_made(number) {
             true => self.scale_downs.ended(number, &reason, turn.now.monotonic),
-            false => self.bridges.ended(&mut self.router, number, reason, turn),
+            false => self.bridges.ended(&mut router!(self), number, reason, turn),
         }
     }
 
@@ -46,18 +46,18 @@ impl Engine {
             OutgoingId::Node(_) => {}
             OutgoingId::Engine(number) if Dialer::has_made(number) => {
                 self.scale_downs
-                    .report(&mut self.router.cx, (number, from), report, turn);
+                    .report(&mut self.cx, (number, from), report, turn);
             }
             OutgoingId::Engine(number) => {
                 self.bridges
-                    .report(&mut self.router, (number, from), report, turn);
+                    .report(&mut router!(self), (number, from), report, turn);
             }
         }
     }
 
     /// From now on the connection does not count as a client.
     pub(super) fn mark_outgoing(&mut self, id: ConnectionId) {
-        let cx = &mut self.router.cx;
+        let cx = &mut self.cx;
         if cx.clients.contains_key(id) && !cx.is_outgoing(id) {
             cx.outgoing.insert(id, Forwarded::default());
             self.management.uncount_connection();
@@ -66,7 +66,7 @@ impl Engine {
 
     /// Deploys the configured bridges, and those that operators have created.
     pub(super) fn deploy_bridges(&mut self, turn: &mut Turn<'_>) {
-        let wanted = bridge_deployments(&self.router.cx, turn);
-        self.bridges.deploy_all(&mut self.router, wanted, turn);
+        let wanted = bridge_deployments(&self.cx, turn);
+        self.bridges.deploy_all(&mut router!(self), wanted, turn);
     }
 }

@@ -20,18 +20,11 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let units = self.flat_cost(&query);
-        let work = &mut self.router.cx.state.work;
+        let work = &mut self.cx.state.work;
         work.spend(units);
         let left = work.allow(work.budget());
-        let from = self.router.cx.callers.add(caller.clone());
-        let (router, transactions) = (&mut self.router, &mut self.transactions);
-        let call = self.management.call(
-            router,
-            (transactions, &mut self.bridges),
-            from,
-            SESSION,
-            turn,
-        );
+        let from = self.cx.callers.add(caller.clone());
+        let call = self.management.call(managed!(self), from, SESSION, turn);
         let begun = call.begin_query(caller, query, availability);
         self.management.await_answer(from, ticket, &begun);
         match begun {
@@ -42,7 +35,7 @@ impl Engine {
             }
             Err(_) => {}
         }
-        self.router.cx.state.work.allow(left);
+        self.cx.state.work.allow(left);
     }
 
     /// The units that a query costs besides those that it counts itself. Many attributes and operations of the broker pass
@@ -52,7 +45,7 @@ impl Engine {
             Query::Read(resource, _) | Query::Invoke(resource, ..) => resource.kind,
             Query::Rows { kind, .. } => *kind,
         };
-        let cx = &self.router.cx;
+        let cx = &self.cx;
         match kind {
             Kind::Broker => 4 * BINDING + (cx.state.queues.count() + cx.client_count()) as u64 / 4,
             _ => 4 * BINDING,
@@ -63,6 +56,6 @@ impl Engine {
     /// node no longer runs the jobs or stores the records that they wait for.
     pub fn take_answers(&mut self, abandon: bool, answers: &mut Vec<Answered>) {
         self.management
-            .take_answers(&mut self.router.cx, abandon || self.failed, answers);
+            .take_answers(&mut self.cx, abandon || self.failed, answers);
     }
 }

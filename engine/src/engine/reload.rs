@@ -13,25 +13,25 @@ use crate::turn::Turn;
 impl Engine {
     /// Takes the Core bridges, connectors and discovery groups for the next [`Engine::configure`] or [`Engine::reconfigure`].
     pub fn configure_cluster(&mut self, anew: ClusterSettings) {
-        self.router.cx.state.configure_cluster(anew);
+        self.cx.state.configure_cluster(anew);
     }
 
     /// Stores a new configuration for when the node becomes active. Creates and deletes nothing.
     pub fn configure(&mut self, anew: Reloadable) {
-        self.router.cx.state.configure(anew);
-        self.router.cx.settings = self.router.cx.state.settings();
+        self.cx.state.configure(anew);
+        self.cx.settings = self.cx.state.settings();
     }
 
     /// Applies a new configuration as a restart would: creates the new resources, and deletes the removed ones if their
     /// address settings allow it.
     pub fn reconfigure(&mut self, anew: Reloadable, turn: &mut Turn<'_>) {
         turn.notices.push(Notice::Reconfiguring);
-        let before = Arc::clone(&self.router.cx.settings);
+        let before = Arc::clone(&self.cx.settings);
         self.configure(anew);
         self.management
-            .reopen_changed_acceptors(&self.router.cx, &before.management.acceptors);
-        self.router.cx.forget_grants();
+            .reopen_changed_acceptors(&self.cx.settings, &before.management.acceptors);
+        self.cx.forget_grants();
         self.deploy_bridges(turn);
-        self.router.redeploy_all(turn);
+        self.deployment.redeploy_all(&mut router!(self), turn);
     }
 }

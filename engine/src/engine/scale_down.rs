@@ -16,7 +16,7 @@ impl Engine {
 
     /// Continues what the last run has left unfinished: this node's scale-down, and the redirects for members that have scaled down.
     pub fn restore_scale_downs(&mut self, turn: &mut Turn<'_>) {
-        self.scale_downs.restore(&self.router, turn);
+        self.scale_downs.restore(&self.cx, &self.cluster, turn);
     }
 
     /// Whether a scale-down is under way.
@@ -32,12 +32,12 @@ impl Engine {
     /// Takes messages and runs the bridges again after a scale-down has ended.
     pub fn resume_after_scale_down(&mut self, turn: &mut Turn<'_>) {
         self.scale_downs
-            .resume(&mut self.router, &mut self.bridges, turn);
+            .resume(&mut router!(self), &mut self.bridges, turn);
     }
 
     pub(super) fn continue_scale_downs(&mut self, turn: &mut Turn<'_>) {
         let mut stuck = Vec::new();
-        let subsystems = (&mut self.router, &mut self.bridges);
+        let subsystems = (&mut router!(self), &mut self.bridges);
         if let Some(end) = self.scale_downs.proceed(subsystems, &mut stuck, turn) {
             self.management
                 .request_of_node(NodeRequest::ScaledDown(end));

@@ -4,9 +4,13 @@
 use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
+use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::paging::depage::scan_expired_pages;
 use crate::routing::Router;
 use crate::routing::auto_delete::ScanPosition;
+use crate::routing::retain::expire_retained;
+use crate::settings::ClusteredSettings;
 use crate::turn::Turn;
 
 /// The maximum number of messages that one turn finds on one queue.
@@ -23,24 +27,23 @@ pub(super) struct Scans {
 
 impl Scans {
     /// Schedules the first scans.
-    pub fn start(&mut self, router: &Router, now: Instant) {
-        let settings = &router.cx.settings;
+    pub fn start(&mut self, settings: &ClusteredSettings, now: Instant) {
         self.expiry_due = settings.expiry_scan_period.map(|it| now.after(it));
         self.address_due = settings.address_queue_scan_period.map(|it| now.after(it));
     }
 
     /// Runs the scan for expired messages if it is due.
-    pub fn run_expiry_scan(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub fn run_expiry_scan(&mut self, cx: &mut Context, cluster: &Cluster, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
-        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(router, turn) {
-            let period = router.cx.settings.expiry_scan_period;
+        if self.expiry_due.is_some_and(|at| at <= now) && self.scan_expired(cx, cluster, turn) {
+            let period = cx.settings.expiry_scan_period;
             self.expiry_due = period.map(|period| now.after(period));
             self.expiry_after = QueueId(0);
         }
     }
 
     /// Runs the scan for unused addresses and queues if it is due.
-    pub fn run_address_scan(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub fn run_address_scan(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         if self.address_due.is_none_or(|at| at > now) {
             return;
@@ -54,8 +57,7 @@ impl Scans {
     }
 
     /// Returns whether the scan has reached its end.
-    fn scan_expired(&mut self, router: &mut Router, turn: &mut Turn<'_>) -> bool {
-        let cx = &mut router.cx;
+    fn scan_expired(&mut self, cx: &mut Context, cluster: &Cluster, turn: &mut Turn<'_>) -> bool {
         if !cx.expired.is_empty() {
             // The scan would find these again.
             return false;
@@ -77,10 +79,10 @@ impl Scans {
             }
             self.expiry_after = id;
         }
-        if router.expire_retained(turn) {
+        if expire_retained(cx, cluster, turn) {
             return false;
         }
-        scan_expired_pages(&mut router.cx, turn.now.wall);
+        scan_expired_pages(cx, turn.now.wall);
         true
     }
 }

@@ -10,14 +10,15 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
+use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::management::{Close, Executed};
 use crate::routing::cluster::groups::{Admission, await_decision};
-use crate::routing::cluster::mqtt::{apply_shared_mqtt, is_shared_mqtt};
 use crate::routing::fan_out::wide_reach;
-use crate::routing::{Router, forwarded};
+use crate::routing::target::is_management_request;
+use crate::routing::{forwarded, note_unrouted};
 use crate::turn::{Turn, Unit};
 
 impl Engine {
@@ -29,10 +30,15 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) {
-        match wide_reach(&mut self.router.cx, from, &send) {
-            Some(queues) => self
-                .router
-                .begin_matching(from, session, send, queues, turn.now.wall),
+        match wide_reach(&mut self.cx, from, &send) {
+            Some(queues) => self.routing.fan_outs.begin_matching(
+                &mut self.cx,
+                from,
+                session,
+                send,
+                queues,
+                turn.now.wall,
+            ),
             None => self.send_now(from, session, send, turn),
         }
     }
@@ -49,11 +55,11 @@ impl Engine {
             Command::Terminus(_, TerminusCommand::Send(session, _, send)) => (*session, &**send),
             _ => return Some(command),
         };
-        match await_decision(&mut self.router, from, session, send, turn) {
+        match await_decision(&mut router!(self), from, session, send, turn) {
             Admission::Proceed => return Some(command),
             Admission::Wait => self.deferred.repeat(from, command),
             Admission::Refuse(refusal) => {
-                let cx = &mut self.router.cx;
+                let cx = &mut self.cx;
                 self.large.abort_upload_of(cx, from, send, turn);
                 if let Some(transaction) = send.transaction {
                     self.transactions
@@ -69,15 +75,13 @@ impl Engine {
     /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
     pub(super) fn continue_postponed_sends(&mut self, turn: &mut Turn<'_>) {
         while let Some((from, session, send)) =
-            self.router.fan_outs.continue_matching(&mut self.router.cx)
+            self.routing.fan_outs.continue_matching(&mut self.cx)
         {
             // A newer connection of the same client may have replaced this one, and repeats the send.
-            if self.router.cx.clients.contains_key(from) {
+            if self.cx.clients.contains_key(from) {
                 self.send_now(from, session, send, turn);
             }
-            self.router
-                .fan_outs
-                .end_matching(&mut self.router.cx, from, turn);
+            self.routing.fan_outs.end_matching(&mut self.cx, from, turn);
         }
     }
 
@@ -91,20 +95,20 @@ impl Engine {
         let (ticket, routing) = (send.ticket, send.routing);
         let result = self.try_send(from, session, send, turn);
         if let Err(refusal) = &result {
-            self.router.cx.log_refused(from, session, refusal, turn);
+            self.cx.log_refused(from, session, refusal, turn);
         }
         // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
         if let Err(Refusal::AddressMissing(name)) = &result
-            && let Some(address) = self.router.cx.state.addresses.id(name)
+            && let Some(address) = self.cx.state.addresses.id(name)
         {
             if ticket.is_none() {
-                self.router.note_unrouted(address, routing, false, turn);
-            } else if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
+                note_unrouted(&mut self.cx, address, routing, false, turn);
+            } else if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.last_unrouted = Some((turn.now.wall, routing));
             }
         }
         // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
-        self.router.cx.answer(from, ticket, result, turn);
+        self.cx.answer(from, ticket, result, turn);
     }
 
     /// Handles a send on a resumable link, and records its tag at the target terminus.
@@ -118,16 +122,15 @@ impl Engine {
     ) {
         debug_assert!(send.transaction.is_none());
         let (from, ticket) = (link.0, send.ticket);
-        let admitted = self.termini.admit_transfer(&self.router.cx, link);
+        let admitted = self.termini.admit_transfer(&self.cx.settings, link);
         if admitted.is_err() {
-            self.large
-                .abort_upload_of(&mut self.router.cx, from, &send, turn);
+            self.large.abort_upload_of(&mut self.cx, from, &send, turn);
         }
         let result = admitted.and_then(|()| self.try_send(from, session, send, turn));
         if result.is_ok() {
             self.termini.accept(link, tag);
         }
-        self.router.cx.answer(from, ticket, result, turn);
+        self.cx.answer(from, ticket, result, turn);
     }
 
     /// Handles a send without replying.
@@ -138,13 +141,13 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let Router {
+        let Self {
             cx, pages, flow, ..
-        } = &mut self.router;
+        } = self;
         flow.check_disk_budget(cx, pages, turn);
-        if self.router.is_management_request(&send) {
+        if is_management_request(&self.cx.settings, &send) {
             self.manage(from, session, &send, turn)
-        } else if self.router.flow.is_disk_full() {
+        } else if self.flow.is_disk_full() {
             self.send_on_full_disk(from, session, send, turn)
         } else {
             self.send_to_address(from, session, send, turn)
@@ -160,22 +163,29 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if let Some(upload) = send.upload {
-            match self.large.take_upload(&mut self.router.cx, from, upload)? {
+            match self.large.take_upload(&mut self.cx, from, upload)? {
                 Some(body) => Arc::make_mut(&mut send.message).body = body,
                 // The upload was dropped on arrival.
                 None => return Ok(()),
             }
         }
-        if is_shared_mqtt(&self.router.cx, from, session, &send.message) {
-            apply_shared_mqtt(&mut self.router, from, &send.message, turn);
+        if is_shared_mqtt(&self.cx, from, session, &send.message) {
+            self.cluster
+                .apply_shared_mqtt(&mut self.cx, from, &send.message, turn);
             return Ok(());
         }
-        let (router, transactions) = (&mut self.router, &mut self.transactions);
+        let (router, transactions) = (&mut router!(self), &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {
-            (None, false) => router.send_with(from, session, send, Unit::new(), turn),
-            (None, true) => forwarded::receive(router, from, session, send, turn),
-            (Some(_), false) => transactions.send_in_transaction(router, from, session, send, turn),
-            (Some(_), true) => transactions.send_forwarded(router, from, session, send, turn),
+            (None, false) => {
+                router.send_with(&mut self.flow, from, session, send, Unit::new(), turn)
+            }
+            (None, true) => forwarded::receive(router, &mut self.flow, from, session, send, turn),
+            (Some(_), false) => {
+                transactions.send_in_transaction(router, &mut self.flow, from, session, send, turn)
+            }
+            (Some(_), true) => {
+                transactions.send_forwarded(router, &mut self.flow, from, session, send, turn)
+            }
         }
     }
 
@@ -188,22 +198,22 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let target = self.router.target(from, session, &send, turn);
+        let target = router!(self).target(from, session, &send, turn);
         let Some(target) = target.ok().filter(|_| self.has_transaction_of(from, &send)) else {
             // The normal path produces the refusal for the other cause.
             return self.send_to_address(from, session, send, turn);
         };
-        let Router { cx, flow, .. } = &self.router;
-        match flow.policy_for_send_in_flight(cx, target.address) {
+        let Self { cx, flow, .. } = self;
+        match flow.policy_for_send_in_flight(&cx.state, target.address) {
             DiskFullPolicy::Block => {
                 let result = self.send_to_address(from, session, send, turn);
-                let Router { cx, flow, .. } = &mut self.router;
+                let Self { cx, flow, .. } = self;
                 turn.events.extend(cx.blocks.begin(from, Block::DiskFull));
-                flow.note_blocked_by_disk(cx, target.address, turn);
+                flow.note_blocked_by_disk(&cx.state, target.address, turn);
                 result
             }
             DiskFullPolicy::Fail => {
-                let cx = &mut self.router.cx;
+                let cx = &mut self.cx;
                 self.large.abort_upload_of(cx, from, &send, turn);
                 let refusal = Refusal::AddressFull(send.message.address.clone());
                 if let Some(transaction) = send.transaction {
@@ -213,9 +223,8 @@ impl Engine {
                 Err(refusal)
             }
             DiskFullPolicy::Drop => {
-                self.large
-                    .abort_upload_of(&mut self.router.cx, from, &send, turn);
-                note_dropped(&mut self.router.cx, target.address, None, turn);
+                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
+                note_dropped(&mut self.cx, target.address, None, turn);
                 Ok(())
             }
         }
@@ -223,7 +232,7 @@ impl Engine {
 
     /// Whether the transaction of the send, if it has one, exists.
     fn has_transaction_of(&self, from: ConnectionId, send: &Send) -> bool {
-        let client = self.router.cx.clients.get(from);
+        let client = self.cx.clients.get(from);
         send.transaction
             .is_none_or(|id| client.is_some_and(|client| client.transactions.contains_key(&id)))
     }
@@ -237,18 +246,12 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if send.upload.is_some() {
-            self.large
-                .abort_upload_of(&mut self.router.cx, from, send, turn);
+            self.large.abort_upload_of(&mut self.cx, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
         }
-        let Some(executed) = self.management.execute(
-            &mut self.router,
-            (&mut self.transactions, &mut self.bridges),
-            from,
-            session,
-            send,
-            turn,
-        )?
+        let Some(executed) = self
+            .management
+            .execute(managed!(self), from, session, send, turn)?
         else {
             return Ok(());
         };
@@ -266,11 +269,12 @@ impl Engine {
         for close in std::mem::take(&mut executed.closes) {
             match close {
                 Close::Consumer(key) => {
-                    self.termini.close_terminus(&mut self.router, key, turn);
-                    close_consumer(&mut self.router, key, false, turn);
+                    self.termini
+                        .close_terminus(&mut router!(self), &mut self.purges, key, turn);
+                    close_consumer(&mut router!(self), &mut self.purges, key, false, turn);
                     let refusal = Refusal::Unknown("consumer: it was closed by management");
                     let event = Event::Detached(key.1, refusal);
-                    self.router.cx.send_event(key.0, event, turn);
+                    self.cx.send_event(key.0, event, turn);
                 }
                 Close::Session(client, id) => {
                     self.unmetered(|engine| engine.close_session(client, id, false, turn));
@@ -278,6 +282,6 @@ impl Engine {
             }
         }
         self.management
-            .conclude(&mut self.router, from, session, executed, turn)
+            .conclude(&mut router!(self), from, session, executed, turn)
     }
 }

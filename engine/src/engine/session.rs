@@ -12,7 +12,6 @@ use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
 use crate::flow_control::producer_credit::CreditRequest;
-use crate::routing::Router;
 use crate::session::Session;
 use crate::turn::Turn;
 
@@ -31,20 +30,18 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         session.since = turn.now.wall;
-        if let Some(client) = self.router.cx.clients.get_mut(from) {
+        if let Some(client) = self.cx.clients.get_mut(from) {
             client.sessions.insert(id, Box::new(session));
-            if self.router.cx.is_outgoing(from) {
+            if self.cx.is_outgoing(from) {
                 return;
             }
             self.management.count_session();
-            let cx = &mut self.router.cx;
+            let cx = &mut self.cx;
             cx.authentications.succeeded += u64::from(cx.settings.security_enabled);
         }
-        self.router
-            .flow
-            .block_on_full_disk(&mut self.router.cx, from, turn);
-        self.router.cx.log_session(from, id, Change::Opened, turn);
-        self.router.notify_of_session(from, id, true, turn);
+        self.flow.block_on_full_disk(&mut self.cx, from, turn);
+        self.cx.log_session(from, id, Change::Opened, turn);
+        router!(self).notify_of_session(from, id, true, turn);
     }
 
     /// Closes a session and replies, now or in later turns.
@@ -55,7 +52,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         match self.close_session(from, session.id, session.lost, turn) {
-            true => self.router.cx.answer(from, session.ticket, Ok(()), turn),
+            true => self.cx.answer(from, session.ticket, Ok(()), turn),
             false => self.deferred.continue_closing(from, session),
         }
     }
@@ -69,7 +66,7 @@ impl Engine {
         lost: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let Some(client) = self.router.cx.clients.get(from) else {
+        let Some(client) = self.cx.clients.get(from) else {
             return true;
         };
         let open = client
@@ -78,29 +75,37 @@ impl Engine {
             .filter(|(_, transaction)| transaction.session == id);
         let transactions: Vec<_> = open.map(|(id, _)| *id).collect();
         for transaction in transactions {
-            self.transactions
-                .rollback_transaction(&mut self.router, from, transaction, None, turn);
+            self.transactions.rollback_transaction(
+                &mut router!(self),
+                from,
+                transaction,
+                None,
+                turn,
+            );
         }
         if lost {
             self.transactions
-                .lose_branches(&mut self.router, from, Some(id), turn);
+                .lose_branches(&mut router!(self), from, Some(id), turn);
         }
-        self.termini
-            .leave_termini(&mut self.router, from, Some(id), lost, turn);
+        self.termini.leave_termini(
+            &mut router!(self),
+            &mut self.purges,
+            from,
+            Some(id),
+            lost,
+            turn,
+        );
         if !self.close_consumers(from, Some(id), lost, turn) {
             return false;
         }
-        self.large
-            .abort_uploads(&mut self.router.cx, from, Some(id), turn);
-        self.transactions
-            .leave_branches(&mut self.router.cx, from, id);
-        self.router
-            .flow
-            .refuse_credit_requests(&mut self.router.cx, from, id, turn);
+        self.large.abort_uploads(&mut self.cx, from, Some(id), turn);
+        self.transactions.leave_branches(&mut self.cx, from, id);
+        self.flow
+            .refuse_credit_requests(&mut self.cx, from, id, turn);
         let change = Change::Closed { failed: lost };
-        self.router.cx.log_session(from, id, change, turn);
-        self.router.notify_of_session(from, id, false, turn);
-        let client = self.router.cx.clients.get_mut(from);
+        self.cx.log_session(from, id, change, turn);
+        router!(self).notify_of_session(from, id, false, turn);
+        let client = self.cx.clients.get_mut(from);
         if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
             self.metadata.forget(*session);
         }
@@ -117,8 +122,8 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> bool {
         let mut next = ConsumerId(0);
-        while let Some((id, of)) = next_consumer(&self.router.cx, from, session, next) {
-            let cx = &mut self.router.cx;
+        while let Some((id, of)) = next_consumer(&self.cx, from, session, next) {
+            let cx = &mut self.cx;
             if cx.is_exhausted() {
                 if let Some(of) = of
                     && cx.session_mut(from, of).is_some_and(|it| !it.stopped)
@@ -127,7 +132,7 @@ impl Engine {
                 }
                 return false;
             }
-            close_consumer(&mut self.router, (from, id), lost, turn);
+            close_consumer(&mut router!(self), &mut self.purges, (from, id), lost, turn);
             next = id;
         }
         true
@@ -142,17 +147,17 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         match command {
-            SessionCommand::Start => stop_consumers(&mut self.router.cx, from, id, false),
+            SessionCommand::Start => stop_consumers(&mut self.cx, from, id, false),
             SessionCommand::Stop(ticket) => {
-                stop_consumers(&mut self.router.cx, from, id, true);
-                self.router.cx.answer(from, ticket, Ok(()), turn);
+                stop_consumers(&mut self.cx, from, id, true);
+                self.cx.answer(from, ticket, Ok(()), turn);
             }
             SessionCommand::Metadata(metadata) => {
                 let result = self.set_metadata(from, id, &metadata);
                 if result.is_ok() {
-                    self.router.cx.log_metadata(from, id, &metadata, turn);
+                    self.cx.log_metadata(from, id, &metadata, turn);
                 }
-                self.router.cx.answer(from, metadata.ticket, result, turn);
+                self.cx.answer(from, metadata.ticket, result, turn);
             }
             SessionCommand::Room {
                 address,
@@ -164,22 +169,22 @@ impl Engine {
                     address,
                     waits_on_fail: patient,
                 };
-                let Router {
+                let Self {
                     cx, pages, flow, ..
-                } = &mut self.router;
+                } = self;
                 flow.request_credit(cx, pages, from, request, ticket, turn);
             }
             SessionCommand::Supersede(name) => self.supersede(from, id, name, turn),
             SessionCommand::AddProducer(producer) => {
-                let most = self.router.cx.settings.limits.consumers;
-                let session = self.router.cx.session_mut(from, id);
+                let most = self.cx.settings.limits.consumers;
+                let session = self.cx.session_mut(from, id);
                 if let Some(session) = session.filter(|session| session.producers.len() < most) {
                     let since = turn.now.wall;
                     session.producers.insert(producer.id, (*producer, since));
                 }
             }
             SessionCommand::RemoveProducer(producer) => {
-                if let Some(session) = self.router.cx.session_mut(from, id) {
+                if let Some(session) = self.cx.session_mut(from, id) {
                     session.producers.remove(&producer);
                 }
             }
@@ -193,7 +198,7 @@ impl Engine {
         id: SessionId,
         entry: &Metadata,
     ) -> Result<(), Refusal> {
-        let client = self.router.cx.clients.get_mut(from);
+        let client = self.cx.clients.get_mut(from);
         let session = client.and_then(|client| client.sessions.get_mut(&id));
         let session = session.ok_or(Refusal::Unknown("session"))?;
         let before = session.metadata.get(&entry.key);

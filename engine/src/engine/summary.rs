@@ -26,11 +26,11 @@ pub struct Summary {
 impl Engine {
     /// The current [`Summary`].
     pub fn summary(&self) -> Summary {
-        let cx = &self.router.cx;
+        let cx = &self.cx;
         Summary {
             memory_used: cx.state.memory().bytes,
             memory_limit: cx.settings.global_max_bytes,
-            is_disk_full: self.router.flow.is_disk_full(),
+            is_disk_full: self.flow.is_disk_full(),
             backup: self.management.backup_state(),
             dropped_full: cx.dropped.full,
             dropped_expired: cx.dropped.expired,

@@ -91,7 +91,7 @@ impl FlowControl {
         let address = cx.state.addresses.get(id)?;
         let fails = admission_of(cx, pages, address) == Admission::Refuse;
         let disk_fails = self.disk_full.is_some()
-            && self.policy_for_send_in_flight(cx, id) == DiskFullPolicy::Fail;
+            && self.policy_for_send_in_flight(&cx.state, id) == DiskFullPolicy::Fail;
         (fails || disk_fails).then(|| full(address))
     }
 
@@ -126,7 +126,7 @@ impl FlowControl {
         turn: &mut Turn<'_>,
     ) {
         let Block::AddressFull(address) = block else {
-            return self.note_blocked_by_disk(cx, id, turn);
+            return self.note_blocked_by_disk(&cx.state, id, turn);
         };
         self.blocking.insert(id, address.clone());
         let known = cx.state.addresses.get_mut(id);
@@ -202,9 +202,10 @@ pub(crate) fn note_dropped(
 
 /// What the address's policy would do with a message now.
 pub(crate) fn admission_of(cx: &Context, pages: &PageStore, address: &Address) -> Admission {
-    address.admission(pages.page_limit_policy(cx, address.record.id), || {
-        cx.is_globally_full()
-    })
+    address.admission(
+        pages.page_limit_policy(&cx.state, address.record.id),
+        || cx.is_globally_full(),
+    )
 }
 
 /// Whether the address would drop a message now.

@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::notice::DiskLimit;
 use crate::paging::PageStore;
 use crate::session::transaction::Transaction;
+use crate::state::State;
 use crate::storage::{Scarcity, Storage};
 use crate::turn::Turn;
 
@@ -63,7 +64,7 @@ impl FlowControl {
     ) {
         self.disk_budget.space = Some(space);
         self.disk_budget.written = turn.storage.issued().saturating_sub(under_way);
-        let spent = self.disk_spent(cx, turn.storage);
+        let spent = self.disk_spent(&cx.state, turn.storage);
         let was_scarce = self.disk_budget.scarcity > Scarcity::Ample;
         let scarcity = match space.scarcity_after(spent) {
             Scarcity::Ample if was_scarce && space.until_blocked - spent < space.hysteresis() => {
@@ -84,7 +85,7 @@ impl FlowControl {
         let Some(space) = self.disk_budget.space else {
             return;
         };
-        let scarcity = space.scarcity_after(self.disk_spent(cx, turn.storage));
+        let scarcity = space.scarcity_after(self.disk_spent(&cx.state, turn.storage));
         if scarcity > self.disk_budget.scarcity {
             self.set_scarcity(cx, pages, scarcity, turn);
         }
@@ -94,7 +95,7 @@ impl FlowControl {
     /// acknowledgements always fits, because it is what frees the disk.
     pub(crate) fn lacks_disk_space(
         &self,
-        cx: &Context,
+        state: &State,
         transaction: &Transaction,
         copies: u64,
         storage: &Storage,
@@ -102,17 +103,17 @@ impl FlowControl {
         let space = self.disk_budget.space?;
         let left = space
             .until_refused
-            .saturating_sub(self.disk_spent(cx, storage));
+            .saturating_sub(self.disk_spent(state, storage));
         (transaction.bytes * copies > left)
             .then_some(Refusal::LimitReached("free disk space for the transaction"))
     }
 
     /// Bytes that the last report does not include: written since, under way, or certain to be written.
-    fn disk_spent(&self, cx: &Context, storage: &Storage) -> u64 {
+    fn disk_spent(&self, state: &State, storage: &Storage) -> u64 {
         // The commit of a prepared branch cannot be refused. It writes its messages to the journal, and perhaps to a page.
-        let prepared = 2 * cx.state.prepared.memory().bytes;
+        let prepared = 2 * state.prepared().memory().bytes;
         let issued = storage.issued().saturating_sub(self.disk_budget.written);
-        issued + cx.state.pages.unwritten_bytes() + prepared
+        issued + state.pages.unwritten_bytes() + prepared
     }
 
     fn set_scarcity(

@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::notice::{DiskLimit, Notice};
 use crate::paging::PageStore;
 use crate::settings::Settings;
+use crate::state::State;
 use crate::storage::Scarcity;
 use crate::turn::Turn;
 
@@ -87,11 +88,11 @@ impl FlowControl {
     /// Logs that the producers of an address are blocked, once for each time that the disk is full.
     pub(crate) fn note_blocked_by_disk(
         &mut self,
-        cx: &Context,
+        state: &State,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let address = cx.state.addresses.get(id);
+        let address = state.addresses.get(id);
         if let (Some(full), Some(address)) = (&mut self.disk_full, address)
             && full.blocked_addresses.insert(id)
         {
@@ -126,7 +127,7 @@ impl FlowControl {
         let last = client_of.and_then(|client| client.last_address.as_ref());
         let last = last.map(|(_, address)| *address);
         let waits = match last {
-            Some(address) => policy_on_full_disk(cx, address) == DiskFullPolicy::Block,
+            Some(address) => policy_on_full_disk(&cx.state, address) == DiskFullPolicy::Block,
             None => cx.settings.address_settings.values().all(|written| {
                 matches!(
                     written.disk_full_policy.flatten(),
@@ -137,7 +138,7 @@ impl FlowControl {
         if waits {
             turn.events.extend(cx.blocks.begin(client, Block::DiskFull));
             if let Some(address) = last {
-                self.note_blocked_by_disk(cx, address, turn);
+                self.note_blocked_by_disk(&cx.state, address, turn);
             }
         }
     }
@@ -146,18 +147,21 @@ impl FlowControl {
     /// the reserve.
     pub(crate) fn policy_for_send_in_flight(
         &self,
-        cx: &Context,
+        state: &State,
         address: AddressId,
     ) -> DiskFullPolicy {
-        match (policy_on_full_disk(cx, address), self.disk_budget.scarcity) {
+        match (
+            policy_on_full_disk(state, address),
+            self.disk_budget.scarcity,
+        ) {
             (DiskFullPolicy::Block, Scarcity::Exhausted) => DiskFullPolicy::Fail,
             (policy, _) => policy,
         }
     }
 }
 
-fn policy_on_full_disk(cx: &Context, address: AddressId) -> DiskFullPolicy {
-    let address = cx.state.addresses.get(address);
+fn policy_on_full_disk(state: &State, address: AddressId) -> DiskFullPolicy {
+    let address = state.addresses.get(address);
     address
         .and_then(|address| address.settings.disk_full_policy)
         .unwrap_or(DiskFullPolicy::Block)

@@ -33,7 +33,7 @@ impl LargeMessages {
         for (from, id, download) in downloads_of(cx, body) {
             self.close_download(cx, from, id, turn);
             turn.events.push((from, Event::DownloadFailed(id)));
-            lost.extend(take_delivery(cx, from, download));
+            lost.extend(download.take_delivery(cx, from));
         }
         for queue in cx.state.queues.iter() {
             let idle = queue.entries().filter(|(_, entry)| {
@@ -75,25 +75,23 @@ fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, D
     of_body
 }
 
-/// Takes the message of a failed download from its consumer.
-fn take_delivery(
-    cx: &mut Context,
-    from: ConnectionId,
-    download: Download,
-) -> Option<(QueueId, MessageId)> {
-    let client = cx.clients.get(from)?;
-    let queue_id = *client.consumers.get(&download.consumer)?;
-    let queue = cx.state.queues.get_mut(queue_id)?;
-    let key = (from, download.consumer);
-    let consumer = queue.consumers.get(&key)?;
-    let given = consumer.unsettled.message(download.delivery)?;
-    let body = queue.entry(given)?.message.body.large()?;
-    if body.id != download.body.id {
-        // The client has reused the consumer id.
-        return None;
+impl Download {
+    /// Takes the message of a failed download from its consumer.
+    fn take_delivery(self, cx: &mut Context, from: ConnectionId) -> Option<(QueueId, MessageId)> {
+        let client = cx.clients.get(from)?;
+        let queue_id = *client.consumers.get(&self.consumer)?;
+        let queue = cx.state.queues.get_mut(queue_id)?;
+        let key = (from, self.consumer);
+        let consumer = queue.consumers().get(&key)?;
+        let given = consumer.unsettled.message(self.delivery)?;
+        let body = queue.entry(given)?.message.body.large()?;
+        if body.id != self.body.id {
+            // The client has reused the consumer id.
+            return None;
+        }
+        let consumer = queue.consumer_mut(key)?;
+        let delivery = Deliveries::One(self.delivery);
+        let message = consumer.unsettled.settle(delivery).pop()?;
+        Some((queue_id, message))
     }
-    let consumer = queue.consumers.get_mut(&key)?;
-    let delivery = Deliveries::One(download.delivery);
-    let message = consumer.unsettled.settle(delivery).pop()?;
-    Some((queue_id, message))
 }

@@ -19,6 +19,7 @@ use hind_model::id::{ConnectionId, LargeId, UploadId};
 use crate::context::Context;
 use crate::gate::Held;
 use crate::notice::{Notice, RateLimitedCondition};
+use crate::state::State;
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use crate::turn::Turn;
 use download::Read;
@@ -53,7 +54,7 @@ impl LargeMessages {
         turn: &mut Turn<'_>,
     ) {
         match completion {
-            LargeCompletion::Files(files) => self.large_files_found(cx, &files, turn),
+            LargeCompletion::Files(files) => self.large_files_found(&cx.state, &files, turn),
             LargeCompletion::Appended(body, length) => self.appended(cx, body, length, turn),
             LargeCompletion::Sealed(body) => self.sealed(cx, body, turn),
             LargeCompletion::Read {
@@ -74,10 +75,10 @@ impl LargeMessages {
 
     /// Deletes unreferenced files, which a crash has left behind. A missing file is noticed when it is read, where a
     /// pair can still repair it.
-    fn large_files_found(&self, cx: &Context, files: &[LargeId], turn: &mut Turn<'_>) {
+    fn large_files_found(&self, state: &State, files: &[LargeId], turn: &mut Turn<'_>) {
         // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
         for file in files {
-            if cx.state.large_count(*file) == 0 && !self.uploading.contains_key(file) {
+            if state.large_count(*file) == 0 && !self.uploading.contains_key(file) {
                 let delete = LargeRequest::Delete(*file);
                 turn.storage.ask(Request::Large(delete));
             }
@@ -86,8 +87,8 @@ impl LargeMessages {
 }
 
 /// Requests the list of body files after replay, in order to delete the unreferenced ones.
-pub(crate) fn find_large_files(cx: &mut Context, turn: &mut Turn<'_>) {
-    cx.state.take_unneeded_bodies();
+pub(crate) fn find_large_files(state: &mut State, turn: &mut Turn<'_>) {
+    state.take_unneeded_bodies();
     turn.storage.ask(Request::Large(LargeRequest::List));
 }
 
@@ -102,7 +103,7 @@ pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
     let position = turn.storage.appended();
     for body in unneeded {
         if cx.gate.is_open(position) {
-            delete_large(cx, body, turn);
+            delete_large(&cx.state, body, turn);
         } else {
             cx.gate.hold(position, Held::LargeMessage(body));
         }
@@ -110,8 +111,8 @@ pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
 }
 
 /// Deletes the file of a body that is durably unreferenced.
-pub(crate) fn delete_large(cx: &Context, body: LargeId, turn: &mut Turn<'_>) {
-    let needed = cx.state.large_count(body) > 0;
+pub(crate) fn delete_large(state: &State, body: LargeId, turn: &mut Turn<'_>) {
+    let needed = state.large_count(body) > 0;
     debug_assert!(!needed, "a released body is referenced again");
     if !needed {
         turn.storage.ask(Request::Large(LargeRequest::Delete(body)));

@@ -12,7 +12,9 @@ use hind_model::message::{Body, Kind, Message};
 
 use super::LargeMessages;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
+use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::session::transfer::{Stage, Upload};
 use crate::storage::large_message::{Piece, Writer};
@@ -26,7 +28,8 @@ impl LargeMessages {
     /// Handles an upload command.
     pub(crate) fn upload(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
         from: ConnectionId,
         id: UploadId,
         command: UploadCommand,
@@ -44,31 +47,30 @@ impl LargeMessages {
                     upload: None,
                     ticket: None,
                 };
-                let end = self.begin_upload(router, from, id, begin.session, &probe, turn);
+                let end = self.begin_upload(router, flow, (from, id), begin.session, &probe, turn);
                 if let Err(refusal) = end {
                     router.cx.answer(from, ticket, Err(refusal), turn);
                 }
             }
             UploadCommand::Append(bytes) => {
-                let flow = &mut router.flow;
-                flow.check_disk_budget(&mut router.cx, &router.pages, turn);
+                flow.check_disk_budget(router.cx, router.pages, turn);
                 if flow.is_disk_full() {
-                    self.append_on_full_disk(router, from, id, turn);
+                    self.append_on_full_disk(router.cx, router.pages, flow, from, id, turn);
                 }
-                self.append(&mut router.cx, from, id, &bytes, turn);
+                self.append(router.cx, from, id, &bytes, turn);
             }
             UploadCommand::End { durable, ticket } => {
-                self.end_upload(&mut router.cx, from, id, durable, ticket, turn)
+                self.end_upload(router.cx, from, id, durable, ticket, turn)
             }
-            UploadCommand::Abort => self.abort_upload(&mut router.cx, from, id, turn),
+            UploadCommand::Abort => self.abort_upload(router.cx, from, id, turn),
         }
     }
 
     fn begin_upload(
         &mut self,
-        router: &mut Router,
-        from: ConnectionId,
-        id: UploadId,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        (from, id): (ConnectionId, UploadId),
         session: SessionId,
         probe: &Send,
         turn: &mut Turn<'_>,
@@ -84,8 +86,7 @@ impl LargeMessages {
                 .unwrap_or_default(),
             false => router.target(from, session, probe, turn)?.address,
         };
-        let flow = &router.flow;
-        if let Some(refusal) = flow.refuses_at_once(&router.cx, &router.pages, address) {
+        if let Some(refusal) = flow.refuses_at_once(router.cx, router.pages, address) {
             return Err(refusal);
         }
         let limit = router.cx.settings.limits.uploads;
@@ -148,29 +149,30 @@ impl LargeMessages {
     /// blocked already. `FAIL` and `DROP` take effect in the middle of the body.
     fn append_on_full_disk(
         &mut self,
-        router: &mut Router,
+        cx: &mut Context,
+        pages: &PageStore,
+        flow: &FlowControl,
         from: ConnectionId,
         id: UploadId,
         turn: &mut Turn<'_>,
     ) {
-        let Some(upload) = upload_mut(&mut router.cx, from, id) else {
+        let Some(upload) = upload_mut(cx, from, id) else {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
-        match router.flow.policy_for_send_in_flight(&router.cx, address) {
+        match flow.policy_for_send_in_flight(&cx.state, address) {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
-                self.abort_upload(&mut router.cx, from, id, turn);
-                let flow = &router.flow;
-                let refusal = flow.refuses_at_once(&router.cx, &router.pages, address);
+                self.abort_upload(cx, from, id, turn);
+                let refusal = flow.refuses_at_once(cx, pages, address);
                 let refusal = refusal.unwrap_or(Refusal::Unknown("address"));
-                router.cx.answer(from, None, Err(refusal), turn);
+                cx.answer(from, None, Err(refusal), turn);
             }
             DiskFullPolicy::Drop => {
-                let upload = upload_mut(&mut router.cx, from, id);
+                let upload = upload_mut(cx, from, id);
                 if upload.is_some_and(|upload| !std::mem::replace(&mut upload.dropped, true)) {
                     turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
-                    note_dropped(&mut router.cx, address, None, turn);
+                    note_dropped(cx, address, None, turn);
                 }
             }
         }

@@ -160,7 +160,8 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
 
 impl Call<'_, '_> {
     fn control_bridge(&mut self, id: BridgeId, control: Control) -> Outcome {
-        self.bridges.control(self.router, id, control, self.turn);
+        self.bridges
+            .control(&mut self.router, id, control, self.turn);
         Ok(Json::Null)
     }
 

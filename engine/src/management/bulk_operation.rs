@@ -17,15 +17,16 @@ use super::operation::{Call, Outcome};
 use super::relocate::Subject;
 use super::request::Reply;
 use super::{Management, send_reply};
-use crate::context::Context;
 use crate::failure::Failure;
+use crate::flow_control::FlowControl;
 use crate::paging::Depager;
 use crate::queue::listing::ListPosition;
 use crate::queue::page_cursor::Place;
 use crate::routing::Router;
+use crate::state::State;
 use crate::turn::Turn;
-use change::{apply_change, end_change};
-use pages::{has_paged_backlog, scan_after_pages, scan_pages};
+use change::end_change;
+use pages::has_paged_backlog;
 
 pub(super) use change::{Action, Change};
 pub(super) use listing::{Form, Listing};
@@ -85,6 +86,61 @@ impl BulkOperation {
                 Task::List(listing) => listing.is_done(),
             }
     }
+
+    /// Visits the next portion of the messages in memory.
+    fn scan_memory(&mut self, router: &mut Router<'_>, flow: &FlowControl, turn: &mut Turn<'_>) {
+        let mut examined = 0;
+        while examined < PORTION
+            && !self.is_done()
+            && let Step::Memory(seen) = self.step
+        {
+            let Some(queue) = router.cx.state.queues.get(self.queue) else {
+                self.step = Step::Done;
+                return;
+            };
+            let (found, seen) = queue.list_next(seen, self.last, PORTION - examined);
+            self.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
+            examined += found.len().max(1);
+            for id in found {
+                self.visit(router, flow, id, turn);
+                let queue = router.cx.state.queues.get(self.queue);
+                let entry = queue.and_then(|queue| queue.entry(id));
+                if entry.is_some_and(|entry| entry.paged.is_some()) {
+                    self.visited.insert(id);
+                }
+            }
+        }
+    }
+
+    /// Applies the task to a message that is in memory.
+    fn visit(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        id: MessageId,
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = router.cx.state.queues.get(self.queue);
+        let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
+            return;
+        };
+        let is_held = entry.place == crate::queue::Place::Delivering;
+        if is_held || self.is_done() || !self.concerns(&entry.message) {
+            return;
+        }
+        let is_scheduled = entry.scheduled > turn.now.wall;
+        match &mut self.task {
+            Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
+            Task::Change(change) => {
+                let subject = Subject {
+                    from: self.from,
+                    queue: self.queue,
+                    message: id,
+                };
+                change.apply(router, flow, subject, is_scheduled, turn);
+            }
+        }
+    }
 }
 
 /// A bulk operation and the client that waits for its result.
@@ -121,15 +177,16 @@ impl Call<'_, '_> {
         let of = self.router.cx.state.queues.get(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
-                visit(self.router, &mut bulk, id, self.turn);
+                bulk.visit(&mut self.router, self.flow, id, self.turn);
                 bulk.step = Step::Done;
             }
             Some(_) => bulk.step = Step::Pages(Place::default(), 0),
-            None => scan_memory(self.router, &mut bulk, self.turn),
+            None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
         }
         let has_seen_memory = !matches!(bulk.step, Step::Memory(_));
-        if bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx, queue) {
-            let (outcome, is_truncated) = finish_bulk_operation(&self.router.cx, bulk, self.turn);
+        if bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx.state, queue) {
+            let (outcome, is_truncated) =
+                finish_bulk_operation(&self.router.cx.state, bulk, self.turn);
             self.is_truncated = is_truncated;
             return outcome;
         }
@@ -145,7 +202,8 @@ impl Management {
     /// Continues the oldest bulk operation by one portion, and replies if it has ended.
     pub(crate) fn continue_bulk_operation(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {
@@ -155,14 +213,15 @@ impl Management {
         let bulk = &mut pending.bulk;
         match bulk.step {
             _ if bulk.is_done() => {}
-            Step::Memory(_) => scan_memory(router, bulk, turn),
+            Step::Memory(_) => bulk.scan_memory(router, flow, turn),
             Step::Pages(place, at_least) => {
-                if let Some(part) = scan_pages(router, depager, bulk, (place, at_least), turn) {
+                if let Some(part) = bulk.scan_pages(router, flow, depager, (place, at_least), turn)
+                {
                     let awaiting_read = &mut self.awaiting_read;
                     return awaiting_read.entry(part).or_default().push(pending);
                 }
             }
-            Step::AfterPages(after) => scan_after_pages(router, bulk, after, turn),
+            Step::AfterPages(after) => bulk.scan_after_pages(router, flow, after, turn),
             Step::Done => {}
         }
         if !pending.bulk.is_done() {
@@ -170,7 +229,7 @@ impl Management {
             return;
         }
         let from = pending.bulk.from;
-        let (outcome, is_truncated) = finish_bulk_operation(&router.cx, pending.bulk, turn);
+        let (outcome, is_truncated) = finish_bulk_operation(&router.cx.state, pending.bulk, turn);
         router.cx.wait_for_everything(from, turn);
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // There is no reply if the client has disconnected or may not send to the reply address.
@@ -180,64 +239,15 @@ impl Management {
 
 /// The result, and whether it is truncated.
 fn finish_bulk_operation(
-    cx: &Context,
+    state: &State,
     bulk: BulkOperation,
     turn: &mut Turn<'_>,
 ) -> (Outcome, bool) {
     match bulk.task {
-        Task::Change(change) => (end_change(cx, bulk.queue, change, turn), false),
+        Task::Change(change) => (end_change(state, bulk.queue, change, turn), false),
         Task::List(listing) => {
             let is_truncated = listing.is_truncated();
             (Ok(listing.result(turn.now.wall)), is_truncated)
-        }
-    }
-}
-
-/// Visits the next portion of the messages in memory.
-fn scan_memory(router: &mut Router, bulk: &mut BulkOperation, turn: &mut Turn<'_>) {
-    let mut examined = 0;
-    while examined < PORTION
-        && !bulk.is_done()
-        && let Step::Memory(seen) = bulk.step
-    {
-        let Some(queue) = router.cx.state.queues.get(bulk.queue) else {
-            bulk.step = Step::Done;
-            return;
-        };
-        let (found, seen) = queue.list_next(seen, bulk.last, PORTION - examined);
-        bulk.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
-        examined += found.len().max(1);
-        for id in found {
-            visit(router, bulk, id, turn);
-            let queue = router.cx.state.queues.get(bulk.queue);
-            let entry = queue.and_then(|queue| queue.entry(id));
-            if entry.is_some_and(|entry| entry.paged.is_some()) {
-                bulk.visited.insert(id);
-            }
-        }
-    }
-}
-
-/// Applies the task to a message that is in memory.
-fn visit(router: &mut Router, bulk: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
-    let queue = router.cx.state.queues.get(bulk.queue);
-    let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
-        return;
-    };
-    let is_held = entry.place == crate::queue::Place::Delivering;
-    if is_held || bulk.is_done() || !bulk.concerns(&entry.message) {
-        return;
-    }
-    let is_scheduled = entry.scheduled > turn.now.wall;
-    match &mut bulk.task {
-        Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
-        Task::Change(change) => {
-            let subject = Subject {
-                from: bulk.from,
-                queue: bulk.queue,
-                message: id,
-            };
-            apply_change(router, change, subject, is_scheduled, turn);
         }
     }
 }

@@ -67,7 +67,7 @@ pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
         let node = with.name(0)?;
         let mut all = call.bridges.to_members();
         let found = all.find(|(_, _, it)| it.index == index && it.member.node_id == node);
-        let found = found.map(|(_, bridge, _)| bridge.forwarded(&call.router.cx));
+        let found = found.map(|(_, bridge, _)| bridge.forwarded(call.router.cx));
         Ok(found.map_or(Json::Null, metrics))
     }),
 ]];
@@ -145,7 +145,7 @@ impl Call<'_, '_> {
             true => "CLUSTER_CONNECTION_STARTED",
             false => "CLUSTER_CONNECTION_STOPPED",
         };
-        if (self.bridges).set_connection_started(self.router, index, is_started, self.turn) {
+        if (self.bridges).set_connection_started(&mut self.router, index, is_started, self.turn) {
             self.router.notify_of_component(kind, &name, self.turn);
         }
         Ok(Json::Null)

@@ -16,8 +16,9 @@ use super::Management;
 use super::facts::NodeRequest;
 use super::operation::{Call, Outcome};
 use super::pending_reply::Content;
+use crate::context::Context;
 use crate::failure::Failure;
-use crate::routing::Router;
+use crate::routing::deploy::Deployment;
 use crate::turn::Turn;
 
 /// The most requests that the host may have at a time.
@@ -127,7 +128,8 @@ impl Management {
     /// Takes the host's answer. The reply still waits for the deployment of a reloaded configuration.
     pub(crate) fn host_answered(
         &mut self,
-        router: &mut Router,
+        cx: &mut Context,
+        deployment: &mut Deployment,
         ticket: Ticket,
         answer: HostAnswer,
         turn: &mut Turn<'_>,
@@ -138,8 +140,8 @@ impl Management {
         if let Some(pending) = self.pending_replies.iter_mut().rfind(|it| it.from == from) {
             pending.content = Content::Known(answer.map_err(Failure::new));
         }
-        router.await_deployment(from);
-        router.cx.end_job(Some(from), turn);
+        deployment.await_deployment(cx, from);
+        cx.end_job(Some(from), turn);
     }
 
     pub(crate) fn set_host_state(&mut self, state: HostState) {

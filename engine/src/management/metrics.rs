@@ -25,7 +25,9 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
         let address = of.cx.state.addresses.get(of.at.address_id());
         address.is_some_and(|it| it.settings.enable_metrics).into()
     }),
-    get("getMessagesReplaced", |of| if_any(of.at.counters.replaced)),
+    get("getMessagesReplaced", |of| {
+        if_any(of.at.counters().replaced)
+    }),
     get("getOldestMessageAge", |of| {
         let since = oldest_due(of.at).and_then(due_since);
         since.map(|at| of.now.wall.saturating_sub(at)).into()

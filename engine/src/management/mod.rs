@@ -52,11 +52,15 @@ use hind_model::topology::Topology;
 
 use crate::bridge::Bridges;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::context::callers::Concluded;
 use crate::failure::Failure;
+use crate::flow_control::FlowControl;
+use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
+use crate::routing::delete_address::AddressDeletions;
+use crate::routing::deploy::Deployment;
+use crate::settings::ClusteredSettings;
 use crate::transaction::Transactions;
 use crate::turn::{Turn, Unit};
 use audit::{End, audit_end, audit_request};
@@ -127,6 +131,18 @@ impl Management {
     fn bulk_operations_in_progress(&self) -> usize {
         self.bulk_operations.len() + self.awaiting_read.values().map(Vec::len).sum::<usize>()
     }
+}
+
+/// The subsystems that operations act on.
+#[derive(Debug)]
+pub(crate) struct Managed<'a> {
+    pub router: Router<'a>,
+    pub flow: &'a mut FlowControl,
+    pub purges: &'a mut Purges,
+    pub deployment: &'a mut Deployment,
+    pub deletions: &'a mut AddressDeletions,
+    pub transactions: &'a mut Transactions,
+    pub bridges: &'a mut Bridges,
 }
 
 /// A request that has run and has not been answered yet.
@@ -207,8 +223,12 @@ impl Management {
     }
 
     /// After a reload: an acceptor whose configuration has changed is a new one, and is not stopped.
-    pub(crate) fn reopen_changed_acceptors(&mut self, cx: &Context, before: &[AcceptorFacts]) {
-        let now = &cx.settings.management.acceptors;
+    pub(crate) fn reopen_changed_acceptors(
+        &mut self,
+        settings: &ClusteredSettings,
+        before: &[AcceptorFacts],
+    ) {
+        let now = &settings.management.acceptors;
         let is_unchanged = |name: &Arc<str>| {
             let mut same = before.iter().filter(|it| it.name == *name);
             same.any(|it| now.contains(it))
@@ -227,24 +247,23 @@ impl Management {
     /// The user lacks the `manage` permission.
     pub(crate) fn execute(
         &mut self,
-        router: &mut Router,
-        subsystems: (&mut Transactions, &mut Bridges),
+        managed: Managed<'_>,
         from: ConnectionId,
         session: SessionId,
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Option<Executed>, Refusal> {
-        let cx = &mut router.cx;
+        let cx = &mut *managed.router.cx;
         cx.authorize(from, session, Permission::Manage, &send.message.address)?;
         if let Some(packet) = send.packet {
-            if is_duplicate_packet(&mut router.cx, from, packet, turn)? {
+            if is_duplicate_packet(cx, from, packet, turn)? {
                 return Ok(None);
             }
             let mut unit = Unit::new();
-            record_packet(&mut router.cx, from, packet, &mut unit);
-            router.cx.commit(Some(from), &unit, true, turn);
+            record_packet(cx, from, packet, &mut unit);
+            cx.commit(Some(from), &unit, true, turn);
         }
-        let reply = Reply::to(&send.message, &router.cx.settings.wildcard);
+        let reply = Reply::to(&send.message, &cx.settings.wildcard);
         let request = Request::read(&send.message).unwrap_or_else(|| Err(NO_REQUEST.to_owned()));
         let request = match request {
             Ok(request) => request,
@@ -261,10 +280,10 @@ impl Management {
                 }));
             }
         };
-        if router.cx.settings.audit.base || router.cx.settings.audit.resource {
-            audit_request(&router.cx, from, &request, turn);
+        if cx.settings.audit.base || cx.settings.audit.resource {
+            audit_request(cx, from, &request, turn);
         }
-        let mut call = self.call(router, subsystems, from, session, turn);
+        let mut call = self.call(managed, from, session, turn);
         let outcome = call.answer(&request);
         Ok(Some(call.executed(request, reply, outcome)))
     }
@@ -272,17 +291,21 @@ impl Management {
     /// The context for one request of a session or a query.
     pub(crate) fn call<'a, 't>(
         &'a mut self,
-        router: &'a mut Router,
-        (transactions, bridges): (&'a mut Transactions, &'a mut Bridges),
+        managed: Managed<'a>,
         from: ConnectionId,
         session: SessionId,
         turn: &'a mut Turn<'t>,
     ) -> operation::Call<'a, 't> {
         operation::Call {
             management: self,
-            router,
-            transactions,
-            bridges,
+            router: managed.router,
+            flow: managed.flow,
+            purges: managed.purges,
+            deployment: managed.deployment,
+            deletions: managed.deletions,
+            transactions: managed.transactions,
+            bridges: managed.bridges,
+
             turn,
             from,
             session,
@@ -299,7 +322,7 @@ impl Management {
     /// The user may not send to the reply address.
     pub(crate) fn conclude(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         session: SessionId,
         executed: Executed,
@@ -320,7 +343,7 @@ impl Management {
                 } else {
                     End::Failed
                 };
-                audit_end(&router.cx, from, request, end, turn);
+                audit_end(router.cx, from, request, end, turn);
             }
             if matches!(request.ask, Ask::Operation(..)) {
                 // The reply waits for all that the operation has changed, in whichever client's name.
@@ -364,7 +387,7 @@ impl operation::Call<'_, '_> {
 
 /// Passes the outcome to its query, or sends it to the reply address if the request named one.
 fn send_reply(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     reply: Option<Reply>,

@@ -13,8 +13,12 @@ use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::bridge::Bridges;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::queue::Queue;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
+use crate::routing::delete_address::AddressDeletions;
+use crate::routing::deploy::Deployment;
 use crate::transaction::Transactions;
 use crate::turn::Turn;
 
@@ -131,7 +135,12 @@ impl<'a> Arguments<'a> {
 #[derive(Debug)]
 pub struct Call<'a, 't> {
     pub(super) management: &'a mut Management,
-    pub(super) router: &'a mut Router,
+    pub(super) router: Router<'a>,
+    pub(super) flow: &'a mut FlowControl,
+    pub(super) purges: &'a mut Purges,
+    pub(super) deployment: &'a mut Deployment,
+    pub(super) deletions: &'a mut AddressDeletions,
+
     pub(super) transactions: &'a mut Transactions,
     pub(super) bridges: &'a mut Bridges,
     pub(crate) turn: &'a mut Turn<'t>,
@@ -165,9 +174,9 @@ impl Call<'_, '_> {
     pub(super) fn look<'a, T: ?Sized>(&'a self, at: &'a T) -> Look<'a, T> {
         Look {
             management: self.management,
-            router: self.router,
+            router: &self.router,
             bridges: self.bridges,
-            cx: &self.router.cx,
+            cx: self.router.cx,
             now: self.turn.now,
             at,
         }
@@ -178,7 +187,7 @@ impl Call<'_, '_> {
 #[derive(Debug)]
 pub struct Look<'a, T: ?Sized> {
     pub(super) management: &'a Management,
-    pub(super) router: &'a Router,
+    pub(super) router: &'a Router<'a>,
     pub(super) bridges: &'a Bridges,
     pub(super) cx: &'a Context,
     pub(crate) now: Now,

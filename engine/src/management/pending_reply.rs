@@ -42,12 +42,12 @@ impl Management {
     /// Continues one pending reply, and sends it if it is complete.
     pub(crate) fn continue_replies(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         bridges: &Bridges,
         turn: &mut Turn<'_>,
     ) {
         let mut all = self.pending_replies.iter();
-        let ready = all.position(|it| it.is_ready(&router.cx));
+        let ready = all.position(|it| it.is_ready(router.cx));
         let Some(mut pending) = ready.and_then(|at| self.pending_replies.remove(at)) else {
             return;
         };
@@ -58,7 +58,7 @@ impl Management {
                     management: self,
                     router,
                     bridges,
-                    cx: &router.cx,
+                    cx: router.cx,
                     now: turn.now,
                     at: &(),
                 };

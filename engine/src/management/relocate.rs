@@ -13,13 +13,17 @@ use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::drops;
+use crate::paging::PageStore;
 use crate::queue::tally::Departure;
 use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;
+use crate::routed::{Routed, duplicate_id, route_onto};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
-use crate::routing::undelivered::{Cause, copy_of};
-use crate::routing::{Routed, Router, Target, duplicate_id};
+use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
+use crate::routing::{Router, Target};
+use crate::state::State;
 use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
@@ -31,122 +35,180 @@ pub(crate) struct Subject {
     pub message: MessageId,
 }
 
-/// Moves a message to another queue, whatever that queue's filter and its address's diverts. Returns whether the queue
-/// took it.
-///
-/// # Errors
-/// The other queue's address is full and refuses messages.
-pub(super) fn move_message(
-    router: &mut Router,
-    subject: Subject,
-    to: QueueId,
-    turn: &mut Turn<'_>,
-) -> Result<bool, Refusal> {
-    let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
-    let routed = route_to_queue(router, copy, to, None, turn)?;
-    let departure = Some(Departure::Acknowledged);
-    Ok(put_copy(router, subject, routed, departure, turn))
-}
-
-/// As `move_message`, but the original stays and the copy does not name it.
-///
-/// # Errors
-/// The other queue's address is full and refuses messages.
-pub(super) fn copy_message(
-    router: &mut Router,
-    subject: Subject,
-    to: QueueId,
-    turn: &mut Turn<'_>,
-) -> Result<bool, Refusal> {
-    let dropped = [properties::ROUTING_TYPE, properties::SCHEDULED_DELIVERY];
-    let copy = entry_of(&router.cx, subject).and_then(|(_, entry)| {
-        let message = &*entry.message;
-        if message.original.is_some() && message.expiration != 0 {
-            // AMQP removes the sender's expiry time only from a message that names its origin.
-            return copy_with_origin(&router.cx, subject, turn.now.wall);
-        }
-        Some(Message {
-            expiration: 0,
-            properties: message.properties.without(&dropped).finish(),
-            ..message.clone()
-        })
-    });
-    let routed = route_to_queue(router, copy, to, None, turn)?;
-    Ok(put_copy(router, subject, routed, None, turn))
-}
-
-/// Sends a dead, expired or moved message back to the queue that it came from. Returns false if that queue is gone: the
-/// other queues of its address have had the message already.
-///
-/// # Errors
-/// The queue's address is full and refuses messages.
-pub(super) fn retry_message(
-    router: &mut Router,
-    subject: Subject,
-    turn: &mut Turn<'_>,
-) -> Result<bool, Refusal> {
-    let Some((address, origin, routing)) = origin_queue(&router.cx, subject) else {
-        return Ok(false);
-    };
-    let (queue, address_id) = (origin.id(), origin.address_id());
-    let is_named_as_address = *origin.name() == address && origin.address == address;
-    let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
-    let routed = match copy {
-        // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
-        Some(copy) if is_named_as_address => {
-            let copy = Message { address, ..copy };
-            route_if_admitted(router, copy, address_id, routing, turn)?
-        }
-        copy => route_to_queue(router, copy, queue, Some(address), turn)?,
-    };
-    let departure = Some(Departure::Acknowledged);
-    Ok(put_copy(router, subject, routed, departure, turn))
-}
-
-/// Gives a message another priority, behind the messages that have it already. A stored message cannot change, so it is
-/// replaced by a copy with a new id.
-pub(super) fn change_priority(
-    router: &mut Router,
-    subject: Subject,
-    priority: u8,
-    turn: &mut Turn<'_>,
-) {
-    let Some((queue, entry)) = entry_of(&router.cx, subject) else {
-        return;
-    };
-    let (attempts, was_paged) = (entry.attempts, entry.paged.is_some());
-    // Pages are read in order, so a priority counts only in memory.
-    let window = router.cx.settings_for(&queue.address).max_read_page_bytes;
-    let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !router.cx.is_globally_full();
-    let (durable, mut copy) = (queue.durable, Message::clone(&entry.message));
-    copy.priority = priority;
-    let routed = if was_paged && !fits {
-        router.route_onto(copy, &[subject.queue], 0, turn)
-    } else {
-        copy.id = MessageId(router.cx.new_id(turn));
-        let logs = durable && copy.durable;
-        Routed::in_memory(copy, subject.queue, logs)
-    };
-    let (queue, message, count) = (subject.queue, routed.message.id, attempts);
-    let mut unit = Unit::new();
-    routed.records(&mut unit);
-    if count > 0 && !routed.logged.is_empty() {
-        unit.push(Record::DeliveryCount {
-            queue,
-            message,
-            count,
-        });
+impl Subject {
+    /// Moves a message to another queue, whatever that queue's filter and its address's diverts. Returns whether the queue
+    /// took it.
+    ///
+    /// # Errors
+    /// The other queue's address is full and refuses messages.
+    pub(super) fn move_to(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        to: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let copy = copy_with_origin(&router.cx.state, self, turn.now.wall);
+        let routed = route_to_queue(router, flow, copy, to, None, turn)?;
+        let departure = Some(Departure::Acknowledged);
+        Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
     }
-    let (cx, why) = (&mut router.cx, Departure::Replaced);
-    remove_message(cx, queue, subject.message, why, &mut unit, turn);
-    router.cx.commit(Some(subject.from), &unit, true, turn);
-    router.enqueue_routed(Some(subject.from), routed, turn);
-    if let Some(queue) = router.cx.state.queues.get_mut(queue) {
-        // Artemis counts it as added again, unless it was paged.
-        queue.counters.added = queue.counters.added.saturating_sub(was_paged.into());
-        if let Some(entry) = queue.entry_mut(message) {
-            entry.attempts = attempts;
+
+    /// As `move_message`, but the original stays and the copy does not name it.
+    ///
+    /// # Errors
+    /// The other queue's address is full and refuses messages.
+    pub(super) fn copy_to(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        to: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let dropped = [properties::ROUTING_TYPE, properties::SCHEDULED_DELIVERY];
+        let copy = entry_of(&router.cx.state, self).and_then(|(_, entry)| {
+            let message = &*entry.message;
+            if message.original.is_some() && message.expiration != 0 {
+                // AMQP removes the sender's expiry time only from a message that names its origin.
+                return copy_with_origin(&router.cx.state, self, turn.now.wall);
+            }
+            Some(Message {
+                expiration: 0,
+                properties: message.properties.without(&dropped).finish(),
+                ..message.clone()
+            })
+        });
+        let routed = route_to_queue(router, flow, copy, to, None, turn)?;
+        Ok(self.put_copy(router.cx, router.pages, routed, None, turn))
+    }
+
+    /// Sends a dead, expired or moved message back to the queue that it came from. Returns false if that queue is gone: the
+    /// other queues of its address have had the message already.
+    ///
+    /// # Errors
+    /// The queue's address is full and refuses messages.
+    pub(super) fn retry(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let Some((address, origin, routing)) = origin_queue(router.cx, self) else {
+            return Ok(false);
+        };
+        let (queue, address_id) = (origin.id(), origin.address_id());
+        let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
+        let copy = copy_with_origin(&router.cx.state, self, turn.now.wall);
+        let routed = match copy {
+            // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
+            Some(copy) if is_named_as_address => {
+                let copy = Message { address, ..copy };
+                route_if_admitted(router, flow, copy, address_id, routing, turn)?
+            }
+            copy => route_to_queue(router, flow, copy, queue, Some(address), turn)?,
+        };
+        let departure = Some(Departure::Acknowledged);
+        Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
+    }
+
+    /// Gives a message another priority, behind the messages that have it already. A stored message cannot change, so it is
+    /// replaced by a copy with a new id.
+    pub(super) fn change_priority(
+        self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        priority: u8,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some((queue, entry)) = entry_of(&cx.state, self) else {
+            return;
+        };
+        let (attempts, was_paged) = (entry.attempts, entry.paged.is_some());
+        // Pages are read in order, so a priority counts only in memory.
+        let window = cx.settings_for(queue.address_name()).max_read_page_bytes;
+        let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !cx.is_globally_full();
+        let (durable, mut copy) = (queue.is_durable(), Message::clone(&entry.message));
+        copy.priority = priority;
+        let routed = if was_paged && !fits {
+            route_onto(cx, copy, &[self.queue], 0, turn)
+        } else {
+            copy.id = MessageId(cx.new_id(turn));
+            let logs = durable && copy.durable;
+            Routed::in_memory(copy, self.queue, logs)
+        };
+        let (queue, message, count) = (self.queue, routed.message.id, attempts);
+        let mut unit = Unit::new();
+        routed.records(&mut unit);
+        if count > 0 && !routed.logged.is_empty() {
+            unit.push(Record::DeliveryCount {
+                queue,
+                message,
+                count,
+            });
         }
+        let why = Departure::Replaced;
+        remove_message(cx, queue, self.message, why, &mut unit, turn);
+        cx.commit(Some(self.from), &unit, true, turn);
+        routed.enqueue(cx, pages, Some(self.from), turn);
+        if let Some(queue) = cx.state.queues.get_mut(queue) {
+            // Artemis counts it as added again, unless it was paged.
+            if was_paged {
+                queue.uncount_added();
+            }
+            queue.set_attempts(message, attempts);
+        }
+    }
+
+    /// Whether the message's dead-letter or expiry address has a divert, or a queue on any node. Creates what the settings ask for.
+    ///
+    /// # Errors
+    /// That address is full and refuses messages.
+    pub(super) fn has_undelivered_target(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        cause: Cause,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let Some((queue, entry)) = entry_of(&router.cx.state, self) else {
+            return Ok(false);
+        };
+        let (message, address) = (entry.message.clone(), queue.address_name().clone());
+        let settings = undelivered_settings(router.cx, queue, &message, cause);
+        let target = router.undelivered_target(&settings, &message, &address, cause, turn);
+        let Some((target, name)) = target else {
+            return Ok(false);
+        };
+        let has_queue = !router.cx.state.addresses.reach(target.address).is_empty();
+        let (cx, pages) = (&*router.cx, &*router.pages);
+        match flow.refuses_at_once(cx, pages, target.address) {
+            Some(refusal) if has_queue => Err(refusal),
+            _ => Ok(has_queue
+                || !router.own.diverts.of(&name).is_empty()
+                || reaches_remote_queues(router.cluster, &name)),
+        }
+    }
+
+    /// Stores the copy and, with a `departure`, removes the original. Nothing changes if no queue takes the copy.
+    fn put_copy(
+        self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        routed: Option<Routed>,
+        departure: Option<Departure>,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let Some(routed) = routed.filter(Routed::reaches_a_queue) else {
+            return false;
+        };
+        let mut unit = Unit::new();
+        routed.records(&mut unit);
+        if let Some(why) = departure {
+            remove_message(cx, self.queue, self.message, why, &mut unit, turn);
+        }
+        cx.commit(Some(self.from), &unit, true, turn);
+        routed.enqueue(cx, pages, Some(self.from), turn);
+        true
     }
 }
 
@@ -170,72 +232,43 @@ pub(super) fn deliver_now(
         let at = 0;
         let record = Record::Scheduled { queue, message, at };
         cx.commit(None, &[record], true, turn);
-    } else if let Some(entry) = of.entry_mut(message) {
-        entry.scheduled = 0;
+    } else {
+        of.set_delivery_time(message, 0);
     }
     cx.make_ready(queue, message, turn.now);
     cx.set_alarm(queue);
 }
 
-/// Whether the message's dead-letter or expiry address has a divert, or a queue on any node. Creates what the settings ask for.
-///
-/// # Errors
-/// That address is full and refuses messages.
-pub(super) fn has_undelivered_target(
-    router: &mut Router,
-    subject: Subject,
-    cause: Cause,
-    turn: &mut Turn<'_>,
-) -> Result<bool, Refusal> {
-    let Some((queue, entry)) = entry_of(&router.cx, subject) else {
-        return Ok(false);
-    };
-    let (message, address) = (entry.message.clone(), queue.address.clone());
-    let settings = router.undelivered_settings(queue, &message, cause);
-    let target = router.undelivered_target(&settings, &message, &address, cause, turn);
-    let Some((target, name)) = target else {
-        return Ok(false);
-    };
-    let has_queue = !router.cx.state.addresses.reach(target.address).is_empty();
-    let (cx, pages) = (&router.cx, &router.pages);
-    match router.flow.refuses_at_once(cx, pages, target.address) {
-        Some(refusal) if has_queue => Err(refusal),
-        _ => Ok(has_queue
-            || !router.diverts().of(&name).is_empty()
-            || reaches_remote_queues(&router.cluster, &name)),
-    }
-}
-
 /// Whether the address of the queue `to` has seen the message's duplicate id.
-pub(super) fn is_duplicate_on(cx: &Context, subject: Subject, to: QueueId) -> bool {
-    let entry = entry_of(cx, subject);
+pub(super) fn is_duplicate_on(state: &State, subject: Subject, to: QueueId) -> bool {
+    let entry = entry_of(state, subject);
     let id = entry.and_then(|(_, entry)| duplicate_id(&entry.message));
-    let found = id.zip(cx.state.queues.get(to));
-    found.is_some_and(|(id, to)| cx.state.duplicates.contains(&to.address, &id))
+    let found = id.zip(state.queues.get(to));
+    found.is_some_and(|(id, to)| state.duplicates().contains(to.address_name(), &id))
 }
 
-fn entry_of(cx: &Context, subject: Subject) -> Option<(&Queue, &Entry)> {
-    let queue = cx.state.queues.get(subject.queue)?;
+fn entry_of(state: &State, subject: Subject) -> Option<(&Queue, &Entry)> {
+    let queue = state.queues.get(subject.queue)?;
     let entry = queue.entry(subject.message)?;
     (entry.place != Place::Delivering).then_some((queue, entry))
 }
 
 /// The address, queue and routing type that a message names as its origin, if the queue is still bound to that address.
 fn origin_queue(cx: &Context, subject: Subject) -> Option<(Arc<str>, &Queue, Option<RoutingType>)> {
-    let named = &entry_of(cx, subject)?.1.message.properties;
+    let named = &entry_of(&cx.state, subject)?.1.message.properties;
     let address = named.text(properties::ORIGINAL_ADDRESS)?;
     let queue = named.text(properties::ORIGINAL_QUEUE)?;
     let queue = cx.state.queues.named(queue)?;
     let routing = named.get(properties::ORIGINAL_ROUTING_TYPE);
     let routing = routing.map(|_| queue.routing());
     let (bare, syntax) = (split_fqqn(address).0, &cx.settings.wildcard);
-    let is_bound = *queue.address == *bare || syntax.matches(&queue.address, bare);
+    let is_bound = **queue.address_name() == *bare || syntax.matches(queue.address_name(), bare);
     is_bound.then(|| (address.into(), queue, routing))
 }
 
 /// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.
-fn copy_with_origin(cx: &Context, subject: Subject, wall: u64) -> Option<Message> {
-    let (queue, entry) = entry_of(cx, subject)?;
+fn copy_with_origin(state: &State, subject: Subject, wall: u64) -> Option<Message> {
+    let (queue, entry) = entry_of(state, subject)?;
     let mut copy = copy_of(&entry.message, Some(queue.name()), None);
     let names = [properties::DUPLICATE_ID, properties::SCHEDULED_DELIVERY];
     let mut kept = copy.properties.without(&names);
@@ -251,7 +284,8 @@ fn copy_with_origin(cx: &Context, subject: Subject, wall: u64) -> Option<Message
 
 /// Routes a copy to exactly one queue, with that queue's address unless another is given.
 fn route_to_queue(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    flow: &FlowControl,
     copy: Option<Message>,
     to: QueueId,
     address: Option<Arc<str>>,
@@ -269,20 +303,21 @@ fn route_to_queue(
     let mut named = copy.properties.without(&[]);
     named.push(properties::ROUTE_TO, Value::Bytes(&to.0.to_be_bytes()));
     copy.properties = named.finish();
-    copy.address = address.unwrap_or_else(|| queue.address.clone());
-    route_if_admitted(router, copy, queue.address_id(), None, turn)
+    copy.address = address.unwrap_or_else(|| queue.address_name().clone());
+    route_if_admitted(router, flow, copy, queue.address_id(), None, turn)
 }
 
 /// `None` if the address is full and would drop the copy.
 fn route_if_admitted(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    flow: &FlowControl,
     copy: Message,
     address: AddressId,
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    let (cx, pages) = (&router.cx, &router.pages);
-    if let Some(refusal) = router.flow.refuses_at_once(cx, pages, address) {
+    let (cx, pages) = (&*router.cx, &*router.pages);
+    if let Some(refusal) = flow.refuses_at_once(cx, pages, address) {
         return Err(refusal);
     }
     let target = Target {
@@ -291,26 +326,4 @@ fn route_if_admitted(
     };
     let is_admitted = !drops(cx, pages, address);
     Ok(is_admitted.then(|| router.route_relocated(copy, target, routing, turn)))
-}
-
-/// Stores the copy and, with a `departure`, removes the original. Nothing changes if no queue takes the copy.
-fn put_copy(
-    router: &mut Router,
-    subject: Subject,
-    routed: Option<Routed>,
-    departure: Option<Departure>,
-    turn: &mut Turn<'_>,
-) -> bool {
-    let Some(routed) = routed.filter(Routed::reaches_a_queue) else {
-        return false;
-    };
-    let mut unit = Unit::new();
-    routed.records(&mut unit);
-    if let Some(why) = departure {
-        let cx = &mut router.cx;
-        remove_message(cx, subject.queue, subject.message, why, &mut unit, turn);
-    }
-    router.cx.commit(Some(subject.from), &unit, true, turn);
-    router.enqueue_routed(Some(subject.from), routed, turn);
-    true
 }

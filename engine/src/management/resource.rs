@@ -37,7 +37,7 @@ pub(super) enum Resource {
 
 impl Resource {
     pub(super) fn named(name: &str, call: &Call<'_, '_>) -> Option<Self> {
-        let router = &*call.router;
+        let router = &call.router;
         if name == "broker" {
             return Some(Self::Broker);
         }
@@ -50,7 +50,7 @@ impl Resource {
                 Self::Acceptor(acceptors.position(|acceptor| *acceptor.name == *name)?)
             }
             "divert" => {
-                let mut diverts = router.diverts().iter();
+                let mut diverts = router.own.diverts.iter();
                 Self::Divert(diverts.position(|divert| *divert.deployment.name == *name)?)
             }
             "bridge" => {
@@ -183,7 +183,7 @@ impl Call<'_, '_> {
                 self.value(acceptor::ATTRIBUTES, acceptor, asked)
             }
             Resource::Divert(place) => {
-                let divert = self.router.diverts().iter().nth(place)?;
+                let divert = self.router.own.diverts.iter().nth(place)?;
                 self.value(divert::ATTRIBUTES, divert, asked)
             }
             Resource::Bridge(id) => {

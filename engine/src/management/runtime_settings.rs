@@ -6,6 +6,7 @@ use hind_model::id::{ConnectionId, SettingId};
 
 use crate::context::Context;
 use crate::routing::Router;
+use crate::routing::deploy::Deployment;
 use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
 use crate::turn::Turn;
 
@@ -17,7 +18,8 @@ const SETTINGS_MAX: usize = 10_000;
 /// # Errors
 /// There are [`SETTINGS_MAX`] settings already.
 pub(super) fn store_setting(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    deployment: &mut Deployment,
     from: ConnectionId,
     (kind, name): (SettingKind, &str),
     text: String,
@@ -26,34 +28,35 @@ pub(super) fn store_setting(
     let known = router
         .cx
         .state
-        .made
+        .made()
         .named(kind, name)
         .map(|record| record.id);
     let record = SettingRecord {
-        id: known.map_or_else(|| new_id(&mut router.cx, turn), Ok)?,
+        id: known.map_or_else(|| new_id(router.cx, turn), Ok)?,
         kind,
         name: name.into(),
         text: text.into(),
     };
     let unit = [Record::Setting(record)];
     router.cx.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, from, kind, turn);
+    apply_setting_change(router, deployment, from, kind, turn);
     Ok(())
 }
 
 /// Removes a setting. Returns whether it existed.
 pub(super) fn remove_setting(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    deployment: &mut Deployment,
     from: ConnectionId,
     (kind, name): (SettingKind, &str),
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(record) = router.cx.state.made.named(kind, name) else {
+    let Some(record) = router.cx.state.made().named(kind, name) else {
         return false;
     };
     let unit = [Record::SettingRemoved(record.id)];
     router.cx.commit(Some(from), &unit, true, turn);
-    apply_setting_change(router, from, kind, turn);
+    apply_setting_change(router, deployment, from, kind, turn);
     true
 }
 
@@ -68,7 +71,12 @@ pub(super) fn store_entry(
     value: &str,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let known = cx.state.cluster_entries.of(table).get(name).map(|it| it.id);
+    let known = cx
+        .state
+        .cluster_entries()
+        .of(table)
+        .get(name)
+        .map(|it| it.id);
     let entry = ClusterEntry {
         id: known.map_or_else(|| new_id(cx, turn), Ok)?,
         table,
@@ -87,7 +95,13 @@ pub(super) fn remove_entry(
     (table, name): (Table, &str),
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(id) = cx.state.cluster_entries.of(table).get(name).map(|it| it.id) else {
+    let Some(id) = cx
+        .state
+        .cluster_entries()
+        .of(table)
+        .get(name)
+        .map(|it| it.id)
+    else {
         return false;
     };
     cx.commit(Some(from), &[Record::SettingRemoved(id)], true, turn);
@@ -96,8 +110,9 @@ pub(super) fn remove_entry(
 
 /// The id of a new setting, connector or bridge, unless there are [`SETTINGS_MAX`] already.
 fn new_id(cx: &mut Context, turn: &mut Turn<'_>) -> Result<SettingId, Refusal> {
-    let entries = |table| cx.state.cluster_entries.of(table).len();
-    if cx.state.made.0.len() + entries(Table::Connectors) + entries(Table::Bridges) >= SETTINGS_MAX
+    let entries = |table| cx.state.cluster_entries().of(table).len();
+    if cx.state.made().0.len() + entries(Table::Connectors) + entries(Table::Bridges)
+        >= SETTINGS_MAX
     {
         return Err(Refusal::LimitReached("settings created through management"));
     }
@@ -106,14 +121,15 @@ fn new_id(cx: &mut Context, turn: &mut Turn<'_>) -> Result<SettingId, Refusal> {
 
 /// Makes a changed setting take effect.
 fn apply_setting_change(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    deployment: &mut Deployment,
     from: ConnectionId,
     kind: SettingKind,
     turn: &mut Turn<'_>,
 ) {
     router.cx.settings = router.cx.state.settings();
     match kind {
-        SettingKind::Address => router.apply_to_addresses(Some(from), turn),
+        SettingKind::Address => deployment.apply_to_addresses(router, Some(from), turn),
         SettingKind::Security => router.cx.forget_grants(),
         SettingKind::Divert => {}
     }

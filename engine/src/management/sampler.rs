@@ -8,8 +8,7 @@ use hind_model::json::Json;
 use hind_model::settings::BrokerFacts;
 use hind_model::time::{Instant, Now};
 
-use crate::context::Context;
-use crate::queue::message_counter::MessageCounter;
+use crate::state::State;
 
 /// The most days that a history keeps, whatever the setting.
 const DAYS_MAX: u64 = 366;
@@ -73,20 +72,18 @@ impl Sampler {
     }
 
     /// Samples queues if that is due, until all are done or the work budget ends.
-    pub fn run(&mut self, cx: &mut Context, now: Now) {
+    pub fn run(&mut self, state: &mut State, now: Now) {
         if self.due.is_none_or(|at| at > now.monotonic) {
             return;
         }
-        while let Some(id) = cx.state.queues.next_after(self.after).map(|it| it.id()) {
-            if cx.is_exhausted() {
+        while let Some(id) = state.queues.next_after(self.after).map(|it| it.id()) {
+            if state.work.is_exhausted() {
                 return;
             }
-            cx.spend(SAMPLING);
+            state.work.spend(SAMPLING);
             self.after = id;
-            if let Some(queue) = cx.state.queues.get_mut(id) {
-                let new = || Box::new(MessageCounter::new(now.wall));
-                let counter = queue.message_counter.get_or_insert_with(new);
-                counter.sample(&queue.counters, now.wall, self.days());
+            if let Some(queue) = state.queues.get_mut(id) {
+                queue.sample_counters(now.wall, self.days());
             }
         }
         self.schedule(now.monotonic);

@@ -11,9 +11,11 @@ use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::operation::{Arguments, Call, Outcome};
 use crate::address::full_policy::Admission;
+use crate::context::Context;
 use crate::failure::Failure;
+use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::admission_of;
-use crate::routing::Router;
+use crate::paging::PageStore;
 use crate::session::{Client, Session};
 use crate::turn::Unit;
 
@@ -77,27 +79,24 @@ impl Call<'_, '_> {
             ticket: None,
         };
         // Auto-create the address and queue first, so that the next id is the message's.
-        let (router, from, session) = (&mut *self.router, self.from, self.session);
+        let (router, from, session) = (&mut self.router, self.from, self.session);
         let target = router.target(from, session, &send, self.turn)?;
-        if router.cx.callers.get(from).is_some() && would_block(router, target.address) {
+        if router.cx.callers.get(from).is_some()
+            && would_block(router.cx, router.pages, self.flow, target.address)
+        {
             return Err(Refusal::AddressFull(address.into()).into());
         }
         let id = router.cx.last_id().0 + 1;
-        router.send_with(from, session, send, Unit::new(), self.turn)?;
+        router.send_with(self.flow, from, session, send, Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }
 }
 
 /// Whether a producer would be blocked. A query has no connection to block, so its message is refused instead.
-fn would_block(router: &Router, address: AddressId) -> bool {
-    let address = router.cx.state.addresses.get(address);
-    let is_full = |it| {
-        matches!(
-            admission_of(&router.cx, &router.pages, it),
-            Admission::Block
-        )
-    };
-    router.flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
+fn would_block(cx: &Context, pages: &PageStore, flow: &FlowControl, address: AddressId) -> bool {
+    let address = cx.state.addresses.get(address);
+    let is_full = |it| matches!(admission_of(cx, pages, it), Admission::Block);
+    flow.is_disk_full() || address.is_some_and(|it| it.shut || is_full(it))
 }
 
 fn properties(headers: &Json) -> hind_model::message::Properties {

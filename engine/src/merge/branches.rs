@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
 
 use super::Item;
-use super::target::{MergeTarget, queue_to_merge, release_body, replace_body};
+use super::target::{MergeTarget, release_body, replace_body};
 use crate::queue::Place;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_messages;
@@ -61,159 +61,160 @@ impl MergeTarget {
         (from, to): (MessageId, MessageId),
         left: &[MessageId],
     ) {
-        let branches = state.prepared.iter().map(|(record, _)| record);
+        let branches = state.prepared().iter().map(|(record, _)| record);
         let acknowledged = branches.flat_map(|record| record.acknowledged.iter().copied());
         let gone = acknowledged.filter(|(on, message)| {
             *on == queue && (from..=to).contains(message) && left.binary_search(message).is_err()
         });
         self.branches.gone.extend(gone);
     }
-}
 
-/// Ends the common branches that have ended at the source. If one was committed, its messages arrive as ordinary items; if it
-/// was rolled back, the messages that it had acknowledged are still on their queues at the source.
-pub(super) fn end_finished_branches(
-    router: &mut Router,
-    target: &MergeTarget,
-    waiting: &[PreparedId],
-    turn: &mut Turn<'_>,
-) {
-    let state = &router.cx.state;
-    let commits = state.prepared.commit_parts();
-    let branches = state.prepared.iter().map(|(record, _)| record);
-    let ended = branches.filter(|record| {
-        let is_common = !target.is_new(record.id.0) && record.heuristic.is_none();
-        // A job is applying or discarding the other parts.
-        let is_idle =
-            commit_of(state, &commits, record).is_none_or(|it| it.decision == Decision::InDoubt);
-        is_common && is_idle && !waiting.contains(&record.id)
-    });
-    let mut ended: Vec<PreparedRecord> = ended.cloned().collect();
-    // A branch ends before its parts, so that a crash cannot leave it in doubt with only some of them.
-    ended.sort_by_key(|record| state.prepared.part(record.id).is_some());
-    for PreparedRecord {
-        id, acknowledged, ..
-    } in ended
-    {
-        let unit = [Record::PreparedEnded(id)];
+    /// Ends the common branches that have ended at the source. If one was committed, its messages arrive as ordinary items; if it
+    /// was rolled back, the messages that it had acknowledged are still on their queues at the source.
+    pub(super) fn end_finished_branches(
+        &self,
+        router: &mut Router<'_>,
+        waiting: &[PreparedId],
+        turn: &mut Turn<'_>,
+    ) {
+        let state = &router.cx.state;
+        let commits = state.prepared().commit_parts();
+        let branches = state.prepared().iter().map(|(record, _)| record);
+        let ended = branches.filter(|record| {
+            let is_common = !self.is_new(record.id.0) && record.heuristic.is_none();
+            // A job is applying or discarding the other parts.
+            let is_idle = commit_of(state, &commits, record)
+                .is_none_or(|it| it.decision == Decision::InDoubt);
+            is_common && is_idle && !waiting.contains(&record.id)
+        });
+        let mut ended: Vec<PreparedRecord> = ended.cloned().collect();
+        // A branch ends before its parts, so that a crash cannot leave it in doubt with only some of them.
+        ended.sort_by_key(|record| state.prepared().part(record.id).is_some());
+        for PreparedRecord {
+            id, acknowledged, ..
+        } in ended
+        {
+            let unit = [Record::PreparedEnded(id)];
+            router.cx.commit(None, &unit, true, turn);
+            for (queue, message) in acknowledged {
+                if self.branches.gone.contains(&(queue, message)) {
+                    let why = Departure::Acknowledged;
+                    remove_messages(router.cx, None, queue, &[message], why, true, turn);
+                } else {
+                    let operation = Operation::acknowledgement(queue, message);
+                    undo_operations(router, None, vec![operation], turn);
+                }
+            }
+        }
+    }
+
+    /// Merges a branch or a part that only the source has prepared, or a branch that was ended heuristically there.
+    pub(super) fn adopt_branch(
+        &mut self,
+        router: &mut Router<'_>,
+        mut record: Record,
+        turn: &mut Turn<'_>,
+    ) {
+        let prepared = router.cx.state.prepared();
+        let (is_known, its_id, its_acknowledged) = match &mut record {
+            Record::Prepared(it) => (
+                prepared.named(&it.xid).is_some(),
+                &mut it.id,
+                &mut it.acknowledged,
+            ),
+            Record::CommitPart(it) => (
+                prepared.parts().contains_key(&it.part),
+                &mut it.id,
+                &mut it.acknowledged,
+            ),
+            _ => unreachable!("only branches and parts are adopted"),
+        };
+        let pieces = std::mem::take(&mut self.branches.pieces);
+        let Progress { message, .. } = &mut self.progress;
+        *message = (*message).max(MessageId(its_id.0));
+        let bodies = pieces.iter().map(|(_, body)| *body);
+        bodies.for_each(|body| release_body(&mut router.cx.state, body));
+        if is_known {
+            return;
+        }
+        let id = PreparedId(router.cx.new_id(turn));
+        let mut adoption = Adoption::default();
+        for (piece, body) in pieces {
+            match piece {
+                Record::PreparedSend(send) => {
+                    let mut message = (*send.message.message).clone();
+                    message.id = MessageId(router.cx.new_id(turn));
+                    replace_body(&mut message.body, body);
+                    let message = MessageRecord {
+                        message: message.into(),
+                        ..send.message
+                    };
+                    adoption.unit.push(Record::PreparedSend(PreparedSendRecord {
+                        branch: id,
+                        message,
+                        ..send
+                    }));
+                }
+                Record::Message(message) => {
+                    self.adopt_acknowledgement(router, &message, body, &mut adoption, turn);
+                }
+                _ => {}
+            }
+        }
+        let Adoption {
+            mut unit,
+            acknowledged,
+        } = adoption;
+        (*its_id, *its_acknowledged) = (id, acknowledged.clone());
+        unit.push(record);
+        unit.push(self.progress());
         router.cx.commit(None, &unit, true, turn);
         for (queue, message) in acknowledged {
-            if target.branches.gone.contains(&(queue, message)) {
-                let why = Departure::Acknowledged;
-                remove_messages(&mut router.cx, None, queue, &[message], why, true, turn);
-            } else {
-                let operation = Operation::acknowledgement(queue, message);
-                undo_operations(router, None, vec![operation], turn);
+            if let Some(queue) = router.cx.state.queues.get_mut(queue) {
+                queue.reserve(message);
             }
         }
+        self.counts.branches += 1;
     }
-}
 
-/// Merges a branch or a part that only the source has prepared, or a branch that was ended heuristically there.
-pub(super) fn adopt_branch(
-    router: &mut Router,
-    target: &mut MergeTarget,
-    mut record: Record,
-    turn: &mut Turn<'_>,
-) {
-    let prepared = &router.cx.state.prepared;
-    let (is_known, its_id, its_acknowledged) = match &mut record {
-        Record::Prepared(it) => (
-            prepared.named(&it.xid).is_some(),
-            &mut it.id,
-            &mut it.acknowledged,
-        ),
-        Record::CommitPart(it) => (
-            prepared.parts().contains_key(&it.part),
-            &mut it.id,
-            &mut it.acknowledged,
-        ),
-        _ => unreachable!("only branches and parts are adopted"),
-    };
-    let pieces = std::mem::take(&mut target.branches.pieces);
-    let Progress { message, .. } = &mut target.progress;
-    *message = (*message).max(MessageId(its_id.0));
-    let bodies = pieces.iter().map(|(_, body)| *body);
-    bodies.for_each(|body| release_body(&mut router.cx, body));
-    if is_known {
-        return;
-    }
-    let id = PreparedId(router.cx.new_id(turn));
-    let mut adoption = Adoption::default();
-    for (piece, body) in pieces {
-        match piece {
-            Record::PreparedSend(send) => {
-                let mut message = (*send.message.message).clone();
-                message.id = MessageId(router.cx.new_id(turn));
-                replace_body(&mut message.body, body);
-                let message = MessageRecord {
-                    message: message.into(),
-                    ..send.message
-                };
-                adoption.unit.push(Record::PreparedSend(PreparedSendRecord {
-                    branch: id,
-                    message,
-                    ..send
-                }));
+    /// Merges a message that the branch has acknowledged. If it waits on its queue here, the branch takes it; if it is being
+    /// delivered here, it stays with its consumer.
+    fn adopt_acknowledgement(
+        &self,
+        router: &mut Router<'_>,
+        record: &MessageRecord,
+        body: Option<LargeId>,
+        adoption: &mut Adoption,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(route) = record.routes.first().copied() else {
+            return;
+        };
+        let id = record.message.id;
+        if !self.is_new(id.0) {
+            let queue = router.cx.state.queues.get(route.queue);
+            let entry =
+                queue.and_then(|queue| Some((queue.logs(&record.message), queue.entry(id)?)));
+            match entry.map(|(logs, entry)| (entry.place, logs && entry.paged.is_none())) {
+                Some((Place::Ready | Place::Scheduled, true)) => {
+                    return adoption.acknowledged.push((route.queue, id));
+                }
+                Some((Place::Delivering, _)) => return,
+                _ => {}
             }
-            Record::Message(message) => {
-                adopt_acknowledgement(router, target, &message, body, &mut adoption, turn);
-            }
-            _ => {}
         }
+        let Some(queue) = self.queue_to_merge(router, route.queue, turn) else {
+            return;
+        };
+        let mut message = (*record.message).clone();
+        message.id = MessageId(router.cx.new_id(turn));
+        replace_body(&mut message.body, body);
+        adoption.acknowledged.push((queue, message.id));
+        adoption.unit.push(Record::Message(MessageRecord {
+            message: message.into(),
+            routes: [Route { queue, ..route }].into_iter().collect(),
+        }));
     }
-    let Adoption {
-        mut unit,
-        acknowledged,
-    } = adoption;
-    (*its_id, *its_acknowledged) = (id, acknowledged.clone());
-    unit.push(record);
-    unit.push(target.progress());
-    router.cx.commit(None, &unit, true, turn);
-    for (queue, message) in acknowledged {
-        if let Some(queue) = router.cx.state.queues.get_mut(queue) {
-            queue.reserve(message);
-        }
-    }
-    target.counts.branches += 1;
-}
-
-/// Merges a message that the branch has acknowledged. If it waits on its queue here, the branch takes it; if it is being
-/// delivered here, it stays with its consumer.
-fn adopt_acknowledgement(
-    router: &mut Router,
-    target: &MergeTarget,
-    record: &MessageRecord,
-    body: Option<LargeId>,
-    adoption: &mut Adoption,
-    turn: &mut Turn<'_>,
-) {
-    let Some(route) = record.routes.first().copied() else {
-        return;
-    };
-    let id = record.message.id;
-    if !target.is_new(id.0) {
-        let queue = router.cx.state.queues.get(route.queue);
-        let entry = queue.and_then(|queue| Some((queue.logs(&record.message), queue.entry(id)?)));
-        match entry.map(|(logs, entry)| (entry.place, logs && entry.paged.is_none())) {
-            Some((Place::Ready | Place::Scheduled, true)) => {
-                return adoption.acknowledged.push((route.queue, id));
-            }
-            Some((Place::Delivering, _)) => return,
-            _ => {}
-        }
-    }
-    let Some(queue) = queue_to_merge(router, target, route.queue, turn) else {
-        return;
-    };
-    let mut message = (*record.message).clone();
-    message.id = MessageId(router.cx.new_id(turn));
-    replace_body(&mut message.body, body);
-    adoption.acknowledged.push((queue, message.id));
-    adoption.unit.push(Record::Message(MessageRecord {
-        message: message.into(),
-        routes: [Route { queue, ..route }].into_iter().collect(),
-    }));
 }
 
 /// The commit of which a branch is a part.
@@ -222,15 +223,15 @@ fn commit_of<'a>(
     commits: &'a BTreeMap<u128, StoredParts>,
     record: &PreparedRecord,
 ) -> Option<&'a StoredParts> {
-    commits.get(&state.prepared.part(record.id)?.commit)
+    commits.get(&state.prepared().part(record.id)?.commit)
 }
 
 /// The branches that the target lacks or that were ended heuristically. Parts count only if they were committed here alone,
 /// and then all do: the target may have discarded the common ones.
 fn diverged(state: &State, highest_id: u64) -> impl Iterator<Item = &PreparedRecord> {
-    let commits = state.prepared.commit_parts();
+    let commits = state.prepared().commit_parts();
     let is_new = move |id: &PreparedId| id.0 > highest_id;
-    let branches = state.prepared.iter().map(|(record, _)| record);
+    let branches = state.prepared().iter().map(|(record, _)| record);
     branches.filter(move |record| match commit_of(state, &commits, record) {
         Some(it) => it.decision == Decision::Committed && it.branches.last().is_some_and(is_new),
         None => is_new(&record.id) || record.heuristic.is_some(),
@@ -244,15 +245,15 @@ pub(super) fn diverged_ids(state: &State, highest_id: u64) -> impl Iterator<Item
 
 /// The messages that new branches have acknowledged; they are sent with their branch.
 pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
-    let contents = diverged(state, highest_id).flat_map(|it| state.prepared.contents(it.id));
+    let contents = diverged(state, highest_id).flat_map(|it| state.prepared().contents(it.id));
     let acknowledged = contents.flat_map(|(record, _)| record.acknowledged.iter().copied());
     acknowledged.collect()
 }
 
 /// The common branches that are still in doubt here. Parts that wait to be discarded have ended.
 pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
-    let commits = state.prepared.commit_parts();
-    let branches = state.prepared.iter().map(|(record, _)| record);
+    let commits = state.prepared().commit_parts();
+    let branches = state.prepared().iter().map(|(record, _)| record);
     let waiting = branches.filter(|it| {
         let is_discarded =
             commit_of(state, &commits, it).is_some_and(|it| it.decision == Decision::None);
@@ -263,8 +264,8 @@ pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
 
 /// The items that describe the branch with this id; `None` if the id is not a branch's.
 pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
-    let record = state.prepared.record(id)?;
-    let contents = || state.prepared.contents(id);
+    let record = state.prepared().record(id)?;
+    let contents = || state.prepared().contents(id);
     let acknowledged = contents().flat_map(|(part, _)| &part.acknowledged);
     let acknowledged = acknowledged.filter_map(|(queue, message)| {
         let mut message = state.message_record(*message)?;

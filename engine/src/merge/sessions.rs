@@ -7,7 +7,7 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, SubscriptionId};
 
 use super::Item;
-use super::target::{MergeTarget, queue_to_merge};
+use super::target::MergeTarget;
 use crate::context::Context;
 use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
 use crate::routing::Router;
@@ -15,65 +15,68 @@ use crate::state::State;
 use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
 use crate::turn::Turn;
 
-/// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
-pub(super) fn merge_client_session(
-    cx: &mut Context,
-    target: &mut MergeTarget,
-    record: ClientSessionRecord,
-    turn: &mut Turn<'_>,
-) {
-    let there = record.id;
-    let here = cx.state.client_sessions.of_client(&record.client_id);
-    let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
-    let here = match here {
-        Some(session) => session.kept.then_some(session.id),
-        None if target.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
-            let id = ClientSessionId(cx.new_id(turn));
-            let left = match record.left {
-                0 => turn.now.wall.max(1),
-                left => left,
-            };
-            let record = ClientSessionRecord { id, left, ..record };
-            cx.commit(None, &[Record::ClientSession(record)], true, turn);
-            set_session_timers(cx, id);
-            // Otherwise it ends as soon as its will is published, and needs no subscriptions.
-            outlives_connection.then_some(id)
+impl MergeTarget {
+    /// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
+    pub(super) fn merge_client_session(
+        &mut self,
+        cx: &mut Context,
+        record: ClientSessionRecord,
+        turn: &mut Turn<'_>,
+    ) {
+        let there = record.id;
+        let here = cx.state.client_sessions.of_client(&record.client_id);
+        let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
+        let here = match here {
+            Some(session) => session.kept.then_some(session.id),
+            None if self.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
+                let id = ClientSessionId(cx.new_id(turn));
+                let left = match record.left {
+                    0 => turn.now.wall.max(1),
+                    left => left,
+                };
+                let record = ClientSessionRecord { id, left, ..record };
+                cx.commit(None, &[Record::ClientSession(record)], true, turn);
+                set_session_timers(&mut cx.state, id);
+                // Otherwise it ends as soon as its will is published, and needs no subscriptions.
+                outlives_connection.then_some(id)
+            }
+            None => None,
+        };
+        if let Some(here) = here {
+            self.sessions.insert(there, here);
         }
-        None => None,
-    };
-    if let Some(here) = here {
-        target.sessions.insert(there, here);
     }
-}
 
-/// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
-pub(super) fn merge_subscription(
-    router: &mut Router,
-    target: &MergeTarget,
-    record: SubscriptionRecord,
-    turn: &mut Turn<'_>,
-) {
-    let Some(session) = target.sessions.get(&record.session).copied() else {
-        return;
-    };
-    let filter = &record.subscription.filter;
-    let sessions = &router.cx.state.client_sessions;
-    let is_here = sessions.subscription(session, filter).is_some();
-    let queue = target.queue_named(&record.queue);
-    if is_here || queue.is_some_and(|queue| queue_to_merge(router, target, queue, turn).is_none()) {
-        return;
-    }
-    let is_no_local = record.subscription.no_local;
-    let record = SubscriptionRecord {
-        id: SubscriptionId(router.cx.new_id(turn)),
-        session,
-        owed: None,
-        ..record
-    };
-    let unit = [Record::Subscription(record)];
-    router.cx.commit(None, &unit, true, turn);
-    if is_no_local {
-        exclude_publishers(&mut router.cx);
+    /// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
+    pub(super) fn merge_subscription(
+        &self,
+        router: &mut Router<'_>,
+        record: SubscriptionRecord,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(session) = self.sessions.get(&record.session).copied() else {
+            return;
+        };
+        let filter = &record.subscription.filter;
+        let sessions = &router.cx.state.client_sessions;
+        let is_here = sessions.subscription(session, filter).is_some();
+        let queue = self.queue_named(&record.queue);
+        if is_here || queue.is_some_and(|queue| self.queue_to_merge(router, queue, turn).is_none())
+        {
+            return;
+        }
+        let is_no_local = record.subscription.no_local;
+        let record = SubscriptionRecord {
+            id: SubscriptionId(router.cx.new_id(turn)),
+            session,
+            owed: None,
+            ..record
+        };
+        let unit = [Record::Subscription(record)];
+        router.cx.commit(None, &unit, true, turn);
+        if is_no_local {
+            exclude_publishers(&mut router.cx.state);
+        }
     }
 }
 

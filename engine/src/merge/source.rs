@@ -113,7 +113,7 @@ pub enum Step {
 impl MergeSource {
     /// A merge to a target that has the ids up to `highest_id` and has already merged as far as `known`.
     pub fn new(state: &State, highest_id: u64, known: Progress) -> Self {
-        let durable = state.queues.iter().filter(|queue| queue.durable);
+        let durable = state.queues.iter().filter(|queue| queue.is_durable());
         let logged = state.logged_ids().filter(|id| id.0 > highest_id);
         let branches = branches::diverged_ids(state, highest_id);
         let messages = logged.chain(branches).filter(|id| *id > known.message);
@@ -193,7 +193,7 @@ impl MergeSource {
         let address = state.addresses.get(queue.address_id());
         let address = address.map(|address| Record::Address(address.record.clone()));
         self.ready.extend(address.map(Item::Record));
-        let record = Record::Queue(queue.record.clone());
+        let record = Record::Queue(queue.record().clone());
         self.ready.push_back(Item::Record(record));
         if id.0 > self.highest_id || self.salvaged.is_some() {
             return;
@@ -328,7 +328,7 @@ impl MergeSource {
     fn add_rest(&mut self, state: &State) {
         self.ready
             .extend(sessions::diverged_items(state, self.highest_id));
-        let retained = state.retained.iter();
+        let retained = state.retained().iter();
         let retained = retained.filter(|message| message.id.0 > self.highest_id);
         let retained = retained.map(|message| {
             Record::Retained(MessageRecord {
@@ -337,7 +337,7 @@ impl MergeSource {
             })
         });
         self.ready.extend(retained.map(Item::Record));
-        let ids = state.duplicates.iter();
+        let ids = state.duplicates().iter();
         let mut ids: Vec<_> = ids.filter(|(_, age, _)| *age > self.highest_id).collect();
         ids.sort_unstable_by_key(|(_, age, _)| *age);
         let ids = ids.into_iter().map(|(address, sequence, id)| {

@@ -9,16 +9,19 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
 use hind_model::message::{Body, LargeBody};
 
-use super::branches::{Branches, adopt_branch, end_finished_branches};
-use super::sessions::{merge_client_session, merge_subscription};
+use super::branches::Branches;
 use super::{Item, Tail};
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::queue::Place;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
+use crate::routed::{is_duplicate, route_onto};
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
+use crate::routing::retain::retain;
 use crate::session::bridge_id_cache::is_bridge_cache;
+use crate::state::State;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{
@@ -92,11 +95,167 @@ impl MergeTarget {
     pub fn skip_missing_body(&mut self) {
         self.counts.without_body += 1;
     }
+
+    /// Applies one item. `body` is the local id under which its large body, if any, has been stored.
+    pub(crate) fn merge_item(
+        &mut self,
+        router: &mut Router<'_>,
+        item: Item,
+        body: Option<LargeId>,
+        turn: &mut Turn<'_>,
+    ) {
+        match item {
+            Item::Left {
+                queue,
+                of,
+                messages,
+            } => {
+                self.note_gone(&router.cx.state, queue, of, &messages);
+                self.counts.consumed += remove_all_consumed(router.cx, queue, of, &messages, turn);
+            }
+            Item::Branches(waiting) => self.end_finished_branches(router, &waiting, turn),
+            Item::OfBranch(piece) => self.add_piece(piece, body),
+            Item::LeftInPages { queue, pages } => {
+                let highest = PageId(self.tail.highest_id);
+                self.counts.consumed +=
+                    remove_consumed_pages(router.cx, queue, highest, &pages, turn);
+            }
+            Item::Record(Record::Address(record)) => {
+                self.addresses.insert(record.id, record);
+            }
+            Item::Record(Record::Queue(record)) => {
+                let id = record.id;
+                let is_made = !record.auto_created && self.is_new(id.0);
+                self.queues.insert(id, record);
+                // Its subscribers rely on it, even if it has no messages yet.
+                if is_made && !self.parks {
+                    self.queue_to_merge(router, id, turn);
+                }
+            }
+            Item::Record(Record::Message(record)) => {
+                self.progress.message = record.message.id;
+                self.merge_message(router, &record, body, turn);
+            }
+            Item::Record(Record::Paged(record)) => {
+                self.progress.place = Some(record.place);
+                self.merge_message(router, &record.message, body, turn);
+            }
+            Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
+                self.adopt_branch(router, record, turn)
+            }
+            Item::Record(Record::Retained(record)) => {
+                merge_retained(router.cx, router.cluster, &record, body, turn)
+            }
+            Item::Record(Record::DuplicateId(record)) => {
+                merge_duplicate_id(router.cx, record, turn)
+            }
+            Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if self.parks => {}
+            Item::Record(Record::ClientSession(record)) => {
+                self.merge_client_session(router.cx, record, turn);
+            }
+            Item::Record(Record::Subscription(record)) => {
+                self.merge_subscription(router, record, turn);
+            }
+            Item::Record(Record::Acknowledge { queue, message }) => {
+                self.counts.consumed += remove_consumed(router.cx, queue, message, None, turn);
+            }
+            Item::Record(Record::PageAcknowledge {
+                queue,
+                place,
+                message,
+            }) => {
+                self.counts.consumed +=
+                    remove_consumed(router.cx, queue, message, Some(place), turn);
+            }
+            Item::Record(_) => {}
+        }
+    }
+
+    /// Merges a message that only the source has, onto the queues that it was still on there.
+    fn merge_message(
+        &mut self,
+        router: &mut Router<'_>,
+        record: &MessageRecord,
+        body: Option<LargeId>,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut unit = Unit::new();
+        let routes: Vec<Route> = record
+            .routes
+            .iter()
+            .filter_map(|route| {
+                let queue = self.queue_to_merge(router, route.queue, turn)?;
+                Some(Route { queue, ..*route })
+            })
+            .collect();
+        let progress = self.progress();
+        let is_duplicate = is_duplicate(&router.cx.state, &record.message);
+        if is_duplicate || routes.is_empty() {
+            self.counts.duplicates += u64::from(is_duplicate);
+            release_body(&mut router.cx.state, body);
+            unit.push(progress);
+            return router.cx.commit(None, &unit, true, turn);
+        }
+        let mut message = (*record.message).clone();
+        replace_body(&mut message.body, body);
+        let scheduled = routes.iter().map(|route| route.scheduled).max();
+        let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
+        let routed = route_onto(router.cx, message, &queues, scheduled.unwrap_or(0), turn);
+        routed.records(&mut unit);
+        let tried = routes.iter().filter(|route| route.count > 0);
+        unit.extend(tried.map(|route| Record::DeliveryCount {
+            queue: route.queue,
+            message: routed.message.id,
+            count: route.count,
+        }));
+        unit.push(progress);
+        release_body(&mut router.cx.state, body);
+        router.cx.commit(None, &unit, true, turn);
+        routed.enqueue(router.cx, router.pages, None, turn);
+        self.counts.messages += 1;
+    }
+
+    /// The local queue for a queue of the source. It is created if only the source has it, or if it is an anycast queue. A
+    /// multicast queue that was deleted here is a cancelled subscription and stays deleted.
+    pub(super) fn queue_to_merge(
+        &self,
+        router: &mut Router<'_>,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Option<QueueId> {
+        let record = self.queues.get(&id)?;
+        if self.parks {
+            return Some(parking_queue(router, &record.name, turn));
+        }
+        let is_new = self.is_new(id.0);
+        // By id first: a salvaged state may only have a stand-in for the queue's record.
+        let common = router.cx.state.queues.get(id).filter(|_| !is_new);
+        if let Some(queue) = common.or_else(|| router.cx.state.queues.named(&record.name)) {
+            return Some(queue.id());
+        }
+        if !is_new && record.routing == RoutingType::Multicast {
+            return None;
+        }
+        let of = self.addresses.get(&record.address)?;
+        let address =
+            router.ensure_address(None, &of.name, &[record.routing], of.auto_created, turn);
+        let queue = NewQueue {
+            name: Arc::clone(&record.name),
+            address,
+            routing: record.routing,
+            filter: Arc::clone(&record.filter),
+            user: Arc::clone(&record.user),
+            options: QueueOptions::from_record(&record.options),
+            durable: true,
+            auto_created: record.auto_created,
+        };
+        Some(router.create_queue(None, queue, turn))
+    }
 }
 
 /// Starts or resumes the merge of a tail. With `parks`, its messages wait for an operator on [`PARKED`] queues.
-pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
-    let progress = Progress::of(&tail, cx.state.merged.as_ref());
+pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
+    let progress = Progress::of(&tail, state.merged());
     let target = MergeTarget {
         tail,
         parks,
@@ -113,80 +272,6 @@ pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (MergeTarg
 /// Allocates a local id for the body of a merged large message.
 pub(crate) fn body_to_merge(cx: &mut Context, turn: &mut Turn<'_>) -> LargeId {
     LargeId(cx.new_id(turn))
-}
-
-/// Applies one item. `body` is the local id under which its large body, if any, has been stored.
-pub(crate) fn merge_item(
-    router: &mut Router,
-    target: &mut MergeTarget,
-    item: Item,
-    body: Option<LargeId>,
-    turn: &mut Turn<'_>,
-) {
-    match item {
-        Item::Left {
-            queue,
-            of,
-            messages,
-        } => {
-            target.note_gone(&router.cx.state, queue, of, &messages);
-            target.counts.consumed +=
-                remove_all_consumed(&mut router.cx, queue, of, &messages, turn);
-        }
-        Item::Branches(waiting) => end_finished_branches(router, target, &waiting, turn),
-        Item::OfBranch(piece) => target.add_piece(piece, body),
-        Item::LeftInPages { queue, pages } => {
-            let highest = PageId(target.tail.highest_id);
-            target.counts.consumed +=
-                remove_consumed_pages(&mut router.cx, queue, highest, &pages, turn);
-        }
-        Item::Record(Record::Address(record)) => {
-            target.addresses.insert(record.id, record);
-        }
-        Item::Record(Record::Queue(record)) => {
-            let id = record.id;
-            let is_made = !record.auto_created && target.is_new(id.0);
-            target.queues.insert(id, record);
-            // Its subscribers rely on it, even if it has no messages yet.
-            if is_made && !target.parks {
-                queue_to_merge(router, target, id, turn);
-            }
-        }
-        Item::Record(Record::Message(record)) => {
-            target.progress.message = record.message.id;
-            merge_message(router, target, &record, body, turn);
-        }
-        Item::Record(Record::Paged(record)) => {
-            target.progress.place = Some(record.place);
-            merge_message(router, target, &record.message, body, turn);
-        }
-        Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
-            adopt_branch(router, target, record, turn)
-        }
-        Item::Record(Record::Retained(record)) => merge_retained(router, &record, body, turn),
-        Item::Record(Record::DuplicateId(record)) => {
-            merge_duplicate_id(&mut router.cx, record, turn)
-        }
-        Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if target.parks => {}
-        Item::Record(Record::ClientSession(record)) => {
-            merge_client_session(&mut router.cx, target, record, turn);
-        }
-        Item::Record(Record::Subscription(record)) => {
-            merge_subscription(router, target, record, turn);
-        }
-        Item::Record(Record::Acknowledge { queue, message }) => {
-            target.counts.consumed += remove_consumed(&mut router.cx, queue, message, None, turn);
-        }
-        Item::Record(Record::PageAcknowledge {
-            queue,
-            place,
-            message,
-        }) => {
-            target.counts.consumed +=
-                remove_consumed(&mut router.cx, queue, message, Some(place), turn);
-        }
-        Item::Record(_) => {}
-    }
 }
 
 /// Removes a common message that the source has delivered. Returns 1 if it was still waiting here.
@@ -213,101 +298,21 @@ fn remove_consumed(
         return 0;
     }
     let mut unit = Unit::new();
-    remove_paged(cx, queue, place, message, &mut unit, turn);
+    remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
     cx.to_depage.insert(queue);
     cx.commit(None, &unit, true, turn);
     1
 }
 
-/// Merges a message that only the source has, onto the queues that it was still on there.
-fn merge_message(
-    router: &mut Router,
-    target: &mut MergeTarget,
-    record: &MessageRecord,
-    body: Option<LargeId>,
-    turn: &mut Turn<'_>,
-) {
-    let mut unit = Unit::new();
-    let routes: Vec<Route> = record
-        .routes
-        .iter()
-        .filter_map(|route| {
-            let queue = queue_to_merge(router, target, route.queue, turn)?;
-            Some(Route { queue, ..*route })
-        })
-        .collect();
-    let progress = target.progress();
-    let is_duplicate = router.is_duplicate(&record.message);
-    if is_duplicate || routes.is_empty() {
-        target.counts.duplicates += u64::from(is_duplicate);
-        release_body(&mut router.cx, body);
-        unit.push(progress);
-        return router.cx.commit(None, &unit, true, turn);
-    }
-    let mut message = (*record.message).clone();
-    replace_body(&mut message.body, body);
-    let scheduled = routes.iter().map(|route| route.scheduled).max();
-    let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
-    let routed = router.route_onto(message, &queues, scheduled.unwrap_or(0), turn);
-    routed.records(&mut unit);
-    let tried = routes.iter().filter(|route| route.count > 0);
-    unit.extend(tried.map(|route| Record::DeliveryCount {
-        queue: route.queue,
-        message: routed.message.id,
-        count: route.count,
-    }));
-    unit.push(progress);
-    release_body(&mut router.cx, body);
-    router.cx.commit(None, &unit, true, turn);
-    router.enqueue_routed(None, routed, turn);
-    target.counts.messages += 1;
-}
-
 /// Lets the body be deleted unless a message refers to it by the end of the turn.
-pub(super) fn release_body(cx: &mut Context, body: Option<LargeId>) {
+pub(super) fn release_body(state: &mut State, body: Option<LargeId>) {
     if let Some(body) = body {
-        cx.state.large.offered(body);
+        state.large.offered(body);
     }
-}
-
-/// The local queue for a queue of the source. It is created if only the source has it, or if it is an anycast queue. A
-/// multicast queue that was deleted here is a cancelled subscription and stays deleted.
-pub(super) fn queue_to_merge(
-    router: &mut Router,
-    target: &MergeTarget,
-    id: QueueId,
-    turn: &mut Turn<'_>,
-) -> Option<QueueId> {
-    let record = target.queues.get(&id)?;
-    if target.parks {
-        return Some(parking_queue(router, &record.name, turn));
-    }
-    let is_new = target.is_new(id.0);
-    // By id first: a salvaged state may only have a stand-in for the queue's record.
-    let common = router.cx.state.queues.get(id).filter(|_| !is_new);
-    if let Some(queue) = common.or_else(|| router.cx.state.queues.named(&record.name)) {
-        return Some(queue.id());
-    }
-    if !is_new && record.routing == RoutingType::Multicast {
-        return None;
-    }
-    let of = target.addresses.get(&record.address)?;
-    let address = router.ensure_address(None, &of.name, &[record.routing], of.auto_created, turn);
-    let queue = NewQueue {
-        name: Arc::clone(&record.name),
-        address,
-        routing: record.routing,
-        filter: Arc::clone(&record.filter),
-        user: Arc::clone(&record.user),
-        options: QueueOptions::from_record(&record.options),
-        durable: true,
-        auto_created: record.auto_created,
-    };
-    Some(router.create_queue(None, queue, turn))
 }
 
 /// The [`PARKED`] queue for a queue's messages; created if necessary.
-fn parking_queue(router: &mut Router, queue: &str, turn: &mut Turn<'_>) -> QueueId {
+fn parking_queue(router: &mut Router<'_>, queue: &str, turn: &mut Turn<'_>) -> QueueId {
     let name: Arc<str> = format!("{PARKED}{queue}").into();
     if let Some(queue) = router.cx.state.queues.named(&name) {
         return queue.id();
@@ -389,7 +394,7 @@ fn remove_consumed_pages(
     for place in gone {
         let (message, is_delivering) = in_memory.get(&place).copied().unwrap_or_default();
         if !is_delivering {
-            remove_paged(cx, queue, place, message, &mut unit, turn);
+            remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
             removed += 1;
         }
     }
@@ -400,27 +405,34 @@ fn remove_consumed_pages(
 
 /// Merges a retained message; the newer one wins.
 fn merge_retained(
-    router: &mut Router,
+    cx: &mut Context,
+    cluster: &Cluster,
     record: &MessageRecord,
     body: Option<LargeId>,
     turn: &mut Turn<'_>,
 ) {
     let mut message = (*record.message).clone();
     replace_body(&mut message.body, body);
-    release_body(&mut router.cx, body);
-    let here = router.cx.state.retained.of(&message.address);
+    release_body(&mut cx.state, body);
+    let here = cx.state.retained().of(&message.address);
     let is_older = here.is_some_and(|here| here.timestamp >= message.timestamp);
-    if is_older || router.admit_retained(&message).is_err() {
+    if is_older
+        || cx
+            .state
+            .retained()
+            .admit(&message, cx.settings.limits.retained_bytes)
+            .is_err()
+    {
         return;
     }
-    message.id = MessageId(router.cx.new_id(turn));
+    message.id = MessageId(cx.new_id(turn));
     let mut unit = Unit::new();
-    router.retain(Arc::new(message), &mut unit);
-    router.cx.commit(None, &unit, true, turn);
+    retain(cx, cluster, Arc::new(message), &mut unit);
+    cx.commit(None, &unit, true, turn);
 }
 
 fn merge_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
-    let is_known = cx.state.duplicates.contains(&record.address, &record.id);
+    let is_known = cx.state.duplicates().contains(&record.address, &record.id);
     let has_cache =
         is_bridge_cache(&record.address) || cx.state.addresses.named(&record.address).is_some();
     if !is_known && has_cache {

@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::state::State;
 use crate::storage::record::{Flight, Record};
 use crate::turn::{Turn, Unit};
 
@@ -65,7 +66,7 @@ fn end_packet(
     }
     let mut unit = Unit::new();
     if kept {
-        acknowledge_flight(cx, flight, &mut unit, turn);
+        acknowledge_flight(&mut cx.state, flight, &mut unit, turn);
         unit.push(Record::PacketAcknowledged {
             session: id,
             packet,
@@ -96,17 +97,17 @@ fn end_packet(
 }
 
 /// Counts the acknowledgement and, for a paged message, adds the removal that the packet's record does not imply.
-fn acknowledge_flight(cx: &mut Context, flight: Flight, unit: &mut Unit, turn: &mut Turn<'_>) {
-    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+fn acknowledge_flight(state: &mut State, flight: Flight, unit: &mut Unit, turn: &mut Turn<'_>) {
+    let Some(queue) = state.queues.get_mut(flight.queue) else {
         return;
     };
     let Some(entry) = queue.entry(flight.message) else {
         return;
     };
     let paged = entry.paged;
-    queue.counters.count(Departure::Acknowledged);
+    queue.count_departures(Departure::Acknowledged, 1);
     if let Some(place) = paged {
-        remove_paged(cx, flight.queue, place, flight.message, unit, turn);
+        remove_paged(state, flight.queue, place, flight.message, unit, turn);
     }
 }
 
@@ -169,6 +170,6 @@ fn resume_stalled(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
             of.unstall(consumer);
             cx.mark_dirty(queue);
         }
-        deliver_reserved(cx, consumer, queue, turn);
+        deliver_reserved(&mut cx.state, consumer, queue, turn);
     }
 }

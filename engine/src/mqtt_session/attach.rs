@@ -33,12 +33,14 @@ use crate::client_session::sessions::ClientSession;
 use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::flow_control::FlowControl;
 use crate::queue::tally::Departure;
+use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
-use crate::routing::cluster::client_ids::claim_client_id;
+use crate::state::State;
 use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::turn::{Turn, Unit};
 
@@ -49,14 +51,15 @@ impl MqttSessions {
     /// Handles a command for the connection's MQTT session.
     pub(crate) fn client_session(
         &mut self,
-        router: &mut Router,
-        from: ConnectionId,
-        session: SessionId,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
+        purges: &mut Purges,
+        (from, session): (ConnectionId, SessionId),
         command: ClientSessionCommand,
         turn: &mut Turn<'_>,
     ) {
         if let ClientSessionCommand::Attach(attach) = command {
-            return self.attach(router, from, session, *attach, turn);
+            return self.attach(router, flow, from, session, *attach, turn);
         }
         let client = router.cx.clients.get(from);
         let Some(id) = client.and_then(|client| client.client_session) else {
@@ -66,24 +69,23 @@ impl MqttSessions {
         match command {
             ClientSessionCommand::Attach(_) => {}
             ClientSessionCommand::Acknowledge(packet, ticket) => {
-                let end =
-                    acknowledge_packet(&mut router.cx, from, id, packet, ticket.is_some(), turn);
+                let end = acknowledge_packet(router.cx, from, id, packet, ticket.is_some(), turn);
                 router.cx.answer(from, ticket, end, turn);
             }
             ClientSessionCommand::Received(packet, ticket) => {
-                let end = receive_packet(&mut router.cx, from, id, packet, turn);
+                let end = receive_packet(router.cx, from, id, packet, turn);
                 router.cx.answer(from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Complete(packet) => {
-                let end = complete_packet(&mut router.cx, from, id, packet, turn);
+                let end = complete_packet(router.cx, from, id, packet, turn);
                 router.cx.answer(from, None, end, turn);
             }
             ClientSessionCommand::Release(packet, ticket) => {
-                let end = release_packet(&mut router.cx, from, id, packet, turn);
+                let end = release_packet(router.cx, from, id, packet, turn);
                 router.cx.answer(from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Unsubscribe(consumer, ticket) => {
-                let end = unsubscribe(router, from, id, consumer, turn);
+                let end = unsubscribe(router, purges, from, id, consumer, turn);
                 router.cx.answer(from, Some(ticket), end, turn);
             }
             ClientSessionCommand::Leave { will, expiry } => {
@@ -93,14 +95,15 @@ impl MqttSessions {
                         session.will = None;
                     }
                 }
-                self.disconnect_session(router, from, turn);
+                self.disconnect_session(router, flow, purges, from, turn);
             }
         }
     }
 
     pub(super) fn attach(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
         from: ConnectionId,
         session: SessionId,
         attach: Attach,
@@ -109,7 +112,7 @@ impl MqttSessions {
         let before = router.cx.state.client_sessions.of_client(&attach.client_id);
         let holder = before.and_then(|before| before.connection);
         if let Some(holder) = holder.filter(|holder| *holder != from) {
-            return self.wait_for_session(&mut router.cx, holder, from, session, attach, turn);
+            return self.wait_for_session(router.cx, holder, from, session, attach, turn);
         }
         let is_due = |at: u64| at <= turn.now.wall;
         let ends = |it: &&ClientSession| attach.clean || it.ends_at.is_some_and(is_due);
@@ -117,18 +120,20 @@ impl MqttSessions {
             .filter(|_| holder.is_none())
             .filter(ends)
             .map(|it| it.id);
-        if let Some(id) = ending.filter(|id| has_surplus(&router.cx, *id)) {
+        if let Some(id) = ending.filter(|id| has_surplus(&router.cx.state, *id)) {
             let connect = WaitingConnect {
                 from,
                 session,
                 attach,
             };
-            return self.wait_for_end(&mut router.cx, id, connect, turn);
+            return self.wait_for_end(router.cx, id, connect, turn);
         }
         let ticket = attach.ticket;
-        match try_attach(router, from, session, attach, turn) {
+        match try_attach(router, flow, from, session, attach, turn) {
             Ok(attached) => {
-                claim_client_id(router, from, turn);
+                router
+                    .cluster
+                    .claim_client_id(router.cx, router.pages, from, turn);
                 let event = Event::Attached(ticket, Box::new(attached));
                 router.cx.send_event(from, event, turn);
             }
@@ -139,7 +144,9 @@ impl MqttSessions {
     /// Detaches a connection from its session after a DISCONNECT, a lost connection or a takeover.
     pub(crate) fn disconnect_session(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
+        purges: &mut Purges,
         from: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
@@ -152,7 +159,7 @@ impl MqttSessions {
             .map(|client| client.consumers.keys().copied().collect())
             .unwrap_or_default();
         for consumer in consumers {
-            close_consumer(router, (from, consumer), false, turn);
+            close_consumer(router, purges, (from, consumer), false, turn);
         }
         let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
             return;
@@ -163,19 +170,20 @@ impl MqttSessions {
         session.packets.suspend();
         let left = session.kept.then(|| session.left_record());
         let (will_at, ends_at) = times(session);
-        release_in_flight(&mut router.cx, id, turn);
+        release_in_flight(router.cx, id, turn);
         let sessions = &mut router.cx.state.client_sessions;
         sessions.set_times(id, will_at, ends_at);
         if let Some(left) = left {
             router.cx.commit(Some(from), &[left], false, turn);
         }
-        run_session_timers(router, id, turn);
-        self.retry_waiting_connects(router, from, turn);
+        run_session_timers(router, flow, id, turn);
+        self.retry_waiting_connects(router, flow, from, turn);
     }
 }
 
 fn try_attach(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
     from: ConnectionId,
     session: SessionId,
     attach: Attach,
@@ -195,9 +203,9 @@ fn try_attach(
     };
     if let Some(before) = router.cx.state.client_sessions.of_client(&attach.client_id) {
         // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
-        run_session_timers(router, before.id, turn);
+        run_session_timers(router, flow, before.id, turn);
     }
-    admit_client_session(&router.cx, &attach)?;
+    admit_client_session(router.cx, &attach)?;
     if let Some(client) = router.cx.clients.get_mut(from) {
         client.durable_leave = attach.durable_leave;
     }
@@ -205,7 +213,7 @@ fn try_attach(
     let before = before.map(|before| before.id);
     if let Some(id) = before {
         if attach.clean {
-            end_client_session(router, id, turn);
+            end_client_session(router, flow, id, turn);
         }
         // The records that ended the old session, or that it resumes from, may not be durable yet.
         router.cx.wait_for_everything(from, turn);
@@ -214,12 +222,12 @@ fn try_attach(
     router.cx.wait_for(from, ended);
     let id = before.filter(|_| !attach.clean);
     let present = id.is_some();
-    let id = id.unwrap_or_else(|| new_client_session(&mut router.cx, &attach, turn));
+    let id = id.unwrap_or_else(|| new_client_session(router.cx, &attach, turn));
     let will = attach.will.map(|will| {
         let will = *will;
         Arc::new(SignedWill { will, identity })
     });
-    connect_session(&mut router.cx, from, id, attach.expiry, will, turn);
+    connect_session(router.cx, from, id, attach.expiry, will, turn);
     let packets = router.cx.state.client_sessions.get_mut(id).map(|session| {
         session.packets.resume(attach.window);
         session.packets.all_received()
@@ -253,7 +261,7 @@ fn connect_session(
     turn: &mut Turn<'_>,
 ) {
     cx.state.client_sessions.set_times(id, None, None);
-    drop_lost_packets(cx, id);
+    drop_lost_packets(&mut cx.state, id);
     let Some(session) = cx.state.client_sessions.get_mut(id) else {
         return;
     };
@@ -273,15 +281,15 @@ fn connect_session(
 
 /// Forgets the packets whose messages left their queues while the client was disconnected. A QoS 2 client may have the
 /// message and would mistake another one with that id for it, so it gets a PUBREL first [MQTT-4.3.3-8].
-fn drop_lost_packets(cx: &mut Context, id: ClientSessionId) {
-    let Some(session) = cx.state.client_sessions.get(id) else {
+fn drop_lost_packets(state: &mut State, id: ClientSessionId) {
+    let Some(session) = state.client_sessions.get(id) else {
         return;
     };
-    let away = &cx.state.client_sessions.away;
+    let away = &state.client_sessions.away;
     let is_lost = |flight: &Flight| !away.contains_key(&(flight.queue, flight.message));
     let sent = session.packets.all_sent().into_iter();
     let lost: Vec<_> = sent.filter(|(_, flight)| is_lost(flight)).collect();
-    if let Some(session) = cx.state.client_sessions.get_mut(id) {
+    if let Some(session) = state.client_sessions.get_mut(id) {
         for (packet, flight) in lost {
             match flight.qos {
                 Qos::ExactlyOnce => session.packets.received(packet),
@@ -319,7 +327,12 @@ fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>)
 }
 
 /// Publishes a session's will and ends the session, each if it is due.
-fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
+fn run_session_timers(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    id: ClientSessionId,
+    turn: &mut Turn<'_>,
+) {
     let Some(session) = router.cx.state.client_sessions.get(id) else {
         return;
     };
@@ -327,19 +340,23 @@ fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
     let wall = turn.now.wall;
     let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
     if has_come(will_at) {
-        send_will_of(router, id, turn);
+        send_will_of(router, flow, id, turn);
         router.cx.state.client_sessions.set_times(id, None, ends_at);
     }
     if has_come(ends_at) {
-        end_client_session(router, id, turn);
+        end_client_session(router, flow, id, turn);
     }
 }
 
 /// Publishes the wills and ends the sessions that are due.
-pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
+pub(crate) fn expire_client_sessions(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    turn: &mut Turn<'_>,
+) {
     let sessions = &router.cx.state.client_sessions;
     for id in sessions.due(turn.now.wall, DUE_PER_TURN) {
-        run_session_timers(router, id, turn);
+        run_session_timers(router, flow, id, turn);
         if router.cx.is_exhausted() {
             return;
         }
@@ -348,9 +365,14 @@ pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
 
 /// Ends a session: publishes a pending will, then deletes the session's queues. If those are too many for one turn, the
 /// session's timer [continues](super::ending).
-fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
-    send_will_of(router, id, turn);
-    if has_surplus(&router.cx, id) {
+fn end_client_session(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    id: ClientSessionId,
+    turn: &mut Turn<'_>,
+) {
+    send_will_of(router, flow, id, turn);
+    if has_surplus(&router.cx.state, id) {
         return drop_portion(router, id, turn);
     }
     let Some(session) = router.cx.state.client_sessions.get(id) else {
@@ -361,7 +383,7 @@ fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
     let subscriptions = router.cx.state.client_sessions.subscriptions_of(id);
     let subscriptions: Vec<_> = subscriptions.into_iter().cloned().collect();
     for (_, flight) in &sent {
-        settle_in_flight(&mut router.cx, *flight, turn);
+        settle_in_flight(router.cx, *flight, turn);
     }
     for record in subscriptions {
         drop_subscription(router, None, &record, turn);
@@ -392,8 +414,15 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
         match flight.place {
             Some(place) if queue.entry(flight.message).is_none() => {
                 // It has not been depaged since the broker started.
-                queue.counters.count(why);
-                remove_paged(cx, flight.queue, place, flight.message, &mut unit, turn);
+                queue.count_departures(why, 1);
+                remove_paged(
+                    &mut cx.state,
+                    flight.queue,
+                    place,
+                    flight.message,
+                    &mut unit,
+                    turn,
+                );
             }
             _ => remove_message(cx, flight.queue, flight.message, why, &mut unit, turn),
         }
@@ -403,7 +432,7 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
         cx.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
         // From now on it may expire in its page.
-        queue.cursor.rescan_for_expiry(place.page);
+        queue.rescan_for_expiry(place.page);
     }
 }
 
@@ -420,37 +449,37 @@ pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
             session.left = turn.now.wall.max(1);
         }
         let left = was_connected.then(|| session.left_record());
-        set_session_timers(cx, id);
+        set_session_timers(&mut cx.state, id);
         if let Some(left) = left {
             cx.commit(None, &[left], false, turn);
         }
-        restore_in_flight(cx, id);
+        restore_in_flight(&mut cx.state, id);
     }
-    exclude_publishers(cx);
+    exclude_publishers(&mut cx.state);
 }
 
 /// Sets the will and expiry timers of a disconnected session.
-pub(crate) fn set_session_timers(cx: &mut Context, id: ClientSessionId) {
-    if let Some(session) = cx.state.client_sessions.get(id) {
+pub(crate) fn set_session_timers(state: &mut State, id: ClientSessionId) {
+    if let Some(session) = state.client_sessions.get(id) {
         let (will_at, ends_at) = times(session);
-        cx.state.client_sessions.set_times(id, will_at, ends_at);
+        state.client_sessions.set_times(id, will_at, ends_at);
     }
 }
 
 /// Restores the messages that were in flight when the broker stopped, to be sent again under their packet ids.
-fn restore_in_flight(cx: &mut Context, id: ClientSessionId) {
-    let Some(session) = cx.state.client_sessions.get(id) else {
+fn restore_in_flight(state: &mut State, id: ClientSessionId) {
+    let Some(session) = state.client_sessions.get(id) else {
         return;
     };
     for (packet, flight) in session.packets.all_sent() {
-        let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+        let Some(queue) = state.queues.get_mut(flight.queue) else {
             continue;
         };
         let is_here = queue.entry(flight.message).is_some();
         let address = queue.address_id();
-        if is_here || cx.state.pages.of(address).is_some() {
+        if is_here || state.pages.of(address).is_some() {
             let key = (flight.queue, flight.message);
-            cx.state.client_sessions.away.insert(key, (id, packet));
+            state.client_sessions.away.insert(key, (id, packet));
         }
         if is_here && is_reserved(queue, flight) {
             queue.reserve(flight.message);
@@ -459,16 +488,16 @@ fn restore_in_flight(cx: &mut Context, id: ClientSessionId) {
 }
 
 /// After replay: restores the no-local option of the subscriptions' queues.
-pub(crate) fn exclude_publishers(cx: &mut Context) {
-    let sessions = &cx.state.client_sessions;
+pub(crate) fn exclude_publishers(state: &mut State) {
+    let sessions = &state.client_sessions;
     let without = |record: &&SubscriptionRecord| {
         record.subscription.no_local && !record.shared && !record.queue.is_empty()
     };
     for record in sessions.subscriptions().filter(without) {
         let client_id = sessions.get(record.session).map(|of| of.client_id.clone());
-        let id = cx.state.queues.named(&record.queue).map(|queue| queue.id());
-        if let Some(queue) = id.and_then(|id| cx.state.queues.get_mut(id)) {
-            queue.excludes = client_id;
+        let id = state.queues.named(&record.queue).map(|queue| queue.id());
+        if let Some(queue) = id.and_then(|id| state.queues.get_mut(id)) {
+            queue.exclude_publisher(client_id);
         }
     }
 }

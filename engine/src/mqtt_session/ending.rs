@@ -12,22 +12,24 @@ use super::attach::set_session_timers;
 use super::takeover::WaitingConnect;
 use super::unsubscribe::drop_subscription;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::routing::Router;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// A time of disconnection that is in the past whatever happens to the clock. 0 would mean connected.
 const LONG_AGO: u64 = 1;
 
 /// How many subscriptions one turn removes.
-fn at_once(cx: &Context) -> usize {
+fn at_once(state: &State) -> usize {
     const LEAST: usize = 4;
-    (cx.state.work.portion() / 4).max(LEAST)
+    (state.work.portion() / 4).max(LEAST)
 }
 
 /// Whether a session has more subscriptions than one turn removes.
-pub(super) fn has_surplus(cx: &Context, id: ClientSessionId) -> bool {
-    let mut subscriptions = cx.state.client_sessions.subscriptions_by_filter(id);
-    subscriptions.nth(at_once(cx)).is_some()
+pub(super) fn has_surplus(state: &State, id: ClientSessionId) -> bool {
+    let mut subscriptions = state.client_sessions.subscriptions_by_filter(id);
+    subscriptions.nth(at_once(state)).is_some()
 }
 
 /// Marks a disconnected session as expired.
@@ -42,14 +44,14 @@ pub(crate) fn mark_expired(cx: &mut Context, id: ClientSessionId, turn: &mut Tur
     session.expiry = SessionExpiry::AT_ONCE;
     let left = session.logged.then(|| session.left_record());
     cx.commit(None, left.as_slice(), false, turn);
-    set_session_timers(cx, id);
+    set_session_timers(&mut cx.state, id);
 }
 
 /// Removes one portion of the subscriptions of a session that ends.
-pub(super) fn drop_portion(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
-    mark_expired(&mut router.cx, id, turn);
+pub(super) fn drop_portion(router: &mut Router<'_>, id: ClientSessionId, turn: &mut Turn<'_>) {
+    mark_expired(router.cx, id, turn);
     let subscriptions = router.cx.state.client_sessions.subscriptions_by_filter(id);
-    for record in Vec::from_iter(subscriptions.take(at_once(&router.cx)).cloned()) {
+    for record in Vec::from_iter(subscriptions.take(at_once(&router.cx.state)).cloned()) {
         drop_subscription(router, None, &record, turn);
     }
 }
@@ -69,22 +71,34 @@ impl MqttSessions {
     }
 
     /// Whether a CONNECT waits for a session that has ended.
-    pub(crate) fn can_retry(&self, cx: &Context) -> bool {
-        self.after_end.iter().any(|(id, _)| has_ended(cx, *id))
+    pub(crate) fn can_retry(&self, state: &State) -> bool {
+        self.after_end.iter().any(|(id, _)| has_ended(state, *id))
     }
 
     /// Retries the CONNECTs that waited for sessions that have ended.
-    pub(crate) fn retry_after_end(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn retry_after_end(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
+        turn: &mut Turn<'_>,
+    ) {
         let ready = self
             .after_end
-            .extract_if(.., |(id, _)| has_ended(&router.cx, *id));
+            .extract_if(.., |(id, _)| has_ended(&router.cx.state, *id));
         for (_, connect) in Vec::from_iter(ready) {
-            self.attach(router, connect.from, connect.session, connect.attach, turn);
+            self.attach(
+                router,
+                flow,
+                connect.from,
+                connect.session,
+                connect.attach,
+                turn,
+            );
             router.cx.end_job(Some(connect.from), turn);
         }
     }
 }
 
-fn has_ended(cx: &Context, id: ClientSessionId) -> bool {
-    cx.state.client_sessions.get(id).is_none()
+fn has_ended(state: &State, id: ClientSessionId) -> bool {
+    state.client_sessions.get(id).is_none()
 }

@@ -12,6 +12,8 @@ use hind_model::time::Instant;
 
 use super::MqttSessions;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::turn::Turn;
 
@@ -95,12 +97,20 @@ impl MqttSessions {
     /// one.
     pub(super) fn retry_waiting_connects(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
         holder: ConnectionId,
         turn: &mut Turn<'_>,
     ) {
         for connect in self.waiting.take(holder) {
-            self.attach(router, connect.from, connect.session, connect.attach, turn);
+            self.attach(
+                router,
+                flow,
+                connect.from,
+                connect.session,
+                connect.attach,
+                turn,
+            );
         }
     }
 
@@ -109,7 +119,9 @@ impl MqttSessions {
     /// are done.
     pub(crate) fn expire_takeovers(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
+        purges: &mut Purges,
         is_leaving: impl Fn(ConnectionId) -> bool,
         turn: &mut Turn<'_>,
     ) {
@@ -125,16 +137,23 @@ impl MqttSessions {
                 continue;
             }
             if waiting.iter().any(|connect| connect.attach.take_over) {
-                self.disconnect_session(router, holder, turn);
+                self.disconnect_session(router, flow, purges, holder, turn);
             }
             for connect in waiting {
                 let WaitingConnect { from, attach, .. } = &connect;
-                if has_client_session(&router.cx, holder) {
+                if has_client_session(router.cx, holder) {
                     let refusal = Refusal::ClientIdInUse(attach.client_id.clone());
                     let ticket = Some(attach.ticket);
                     router.cx.answer(*from, ticket, Err(refusal), turn);
                 } else {
-                    self.attach(router, connect.from, connect.session, connect.attach, turn);
+                    self.attach(
+                        router,
+                        flow,
+                        connect.from,
+                        connect.session,
+                        connect.attach,
+                        turn,
+                    );
                 }
             }
         }

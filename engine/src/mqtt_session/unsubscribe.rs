@@ -5,13 +5,15 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
 
 use crate::delivery::consumer::close_consumer;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::Turn;
 
 /// Closes a consumer, and removes its stored subscription.
 pub(super) fn unsubscribe(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    purges: &mut Purges,
     from: ConnectionId,
     session: ClientSessionId,
     consumer: ConsumerId,
@@ -22,8 +24,8 @@ pub(super) fn unsubscribe(
     let queue = client.consumers.get(&consumer).copied();
     let queue = queue.ok_or(Refusal::Unknown("consumer"))?;
     let of = router.cx.state.queues.get(queue);
-    let kept = of.and_then(|queue| queue.consumers.get(&(from, consumer))?.subscription);
-    close_consumer(router, (from, consumer), false, turn);
+    let kept = of.and_then(|queue| queue.consumers().get(&(from, consumer))?.subscription);
+    close_consumer(router, purges, (from, consumer), false, turn);
     let kept = kept.and_then(|id| router.cx.state.client_sessions.subscription_record(id));
     if let Some(record) = kept.filter(|record| record.session == session) {
         drop_subscription(router, Some(from), &record, turn);
@@ -33,7 +35,7 @@ pub(super) fn unsubscribe(
 
 /// Deletes the queue of a subscription, unless others share it, and then forgets the subscription.
 pub(super) fn drop_subscription(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     record: &SubscriptionRecord,
     turn: &mut Turn<'_>,
@@ -44,8 +46,8 @@ pub(super) fn drop_subscription(
     if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
         match router.cx.state.queues.get_mut(id) {
             // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
-            Some(queue) if record.shared && !queue.consumers.is_empty() => {
-                queue.temporary = true;
+            Some(queue) if record.shared && !queue.consumers().is_empty() => {
+                queue.end_with_last_consumer();
             }
             _ => router.delete_queue(from, id, turn),
         }

@@ -6,13 +6,19 @@ use std::sync::Arc;
 use hind_model::command::Send;
 use hind_model::id::ClientSessionId;
 
+use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::session::Session;
 use crate::storage::record::SignedWill;
 use crate::turn::{Turn, Unit};
 
 /// Sends the will of a session, if it has one that has not been sent.
-pub(super) fn send_will_of(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
+pub(super) fn send_will_of(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    id: ClientSessionId,
+    turn: &mut Turn<'_>,
+) {
     let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
         return;
     };
@@ -21,10 +27,16 @@ pub(super) fn send_will_of(router: &mut Router, id: ClientSessionId, turn: &mut 
     };
     // Committed with the message, so that the will is published exactly once across crashes.
     let sent = session.logged.then(|| session.left_record());
-    execute_will(router, &will, sent.into_iter().collect(), turn);
+    execute_will(router, flow, &will, sent.into_iter().collect(), turn);
 }
 
-fn execute_will(router: &mut Router, signed: &Arc<SignedWill>, unit: Unit, turn: &mut Turn<'_>) {
+fn execute_will(
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
+    signed: &Arc<SignedWill>,
+    unit: Unit,
+    turn: &mut Turn<'_>,
+) {
     let will = &signed.will;
     let mut message = will.message.clone();
     if let Some(interval) = message.expiration.checked_sub(message.timestamp) {
@@ -47,7 +59,7 @@ fn execute_will(router: &mut Router, signed: &Arc<SignedWill>, unit: Unit, turn:
     let session = Session::new(signed.identity.clone(), None);
     router.cluster.mqtt.will_made_at = Some(will.message.timestamp);
     let sent = router.on_behalf(session, |router, from, session| {
-        router.send_with(from, session, send, unit, turn)
+        router.send_with(flow, from, session, send, unit, turn)
     });
     router.cluster.mqtt.will_made_at = None;
     if sent.is_err() {

@@ -4,12 +4,13 @@
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
 
 use super::Depager;
-use super::depage::{Pass, advance_cursor, end_read};
+use super::depage::{Pass, end_read};
 use super::depage_limit::depage_window;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::remove::remove_paged;
+use crate::state::State;
 use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};
 use crate::turn::{Turn, Unit};
@@ -46,7 +47,7 @@ pub(super) fn report_lost(
     }
     if first || !lost.is_empty() {
         let what = what.unwrap_or_else(|| "messages are missing".to_owned());
-        log_damage(cx, address, page_id, what, lost.len() as u64, turn);
+        log_damage(&cx.state, address, page_id, what, lost.len() as u64, turn);
     }
     let mut unit = Unit::new();
     for index in lost {
@@ -54,20 +55,20 @@ pub(super) fn report_lost(
             page: page_id,
             index,
         };
-        remove_paged(cx, id, place, MessageId(0), &mut unit, turn);
+        remove_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
     }
     cx.commit(None, &unit, false, turn);
 }
 
 fn log_damage(
-    cx: &Context,
+    state: &State,
     address: AddressId,
     page: PageId,
     what: String,
     lost: u64,
     turn: &mut Turn<'_>,
 ) {
-    let address = cx.state.addresses.get(address);
+    let address = state.addresses.get(address);
     let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
     turn.notices.push(Notice::PageDamaged {
         address,
@@ -86,7 +87,7 @@ pub(crate) fn skip_unreadable(
     why: &str,
     turn: &mut Turn<'_>,
 ) {
-    let place = end_read(cx, id, purpose);
+    let place = end_read(&mut cx.state, id, purpose);
     cx.to_depage.insert(id);
     let Some(page) = cx.state.pages.get(page_id) else {
         return;
@@ -107,5 +108,5 @@ pub(crate) fn skip_unreadable(
         window: depage_window(cx, id),
         wall: turn.now.wall,
     };
-    advance_cursor(cx, pass, to);
+    pass.advance_cursor(cx, to);
 }

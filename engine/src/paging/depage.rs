@@ -4,8 +4,6 @@
 //! A queue reads sequentially, for messages that have become due, or in search of messages for consumers with a filter
 //! ([`Purpose`]). [`intake`](super::intake) decides which of the messages enter memory.
 
-use std::collections::btree_map::Entry;
-
 use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::time::Instant;
@@ -15,13 +13,14 @@ use super::damage::report_lost;
 use super::depage_limit::{
     depage_capacity, depage_window, has_prefetched, may_depage, note_reads_held,
 };
-use super::intake::{is_wanted, release_after, take_in};
+use super::intake::{is_wanted, release_after};
 use super::non_destructive::{leave_in_pages, reveal_up_to};
 use super::store::stop_paging_if_done;
 use crate::address::pages::{Page, Stage};
 use crate::context::Context;
 use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::{Place, Purpose};
+use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, MessageRecord};
 use crate::turn::Turn;
@@ -122,12 +121,12 @@ impl Depager {
             return false;
         };
         let address = queue.address_id();
-        if queue.cursor.reading.is_some() {
+        if queue.cursor().reading.is_some() {
             return false;
         }
         leave_in_pages(cx, id);
         let Some((purpose, place)) = next_read(cx, id, turn.now.wall) else {
-            if has_unread(cx, id) {
+            if has_unread(&cx.state, id) {
                 note_reads_held(cx, id, turn);
             } else {
                 release_after(cx, id, MessageId(u64::MAX), turn);
@@ -138,19 +137,15 @@ impl Depager {
         };
         if purpose == Purpose::Due
             && let Some(queue) = cx.state.queues.get_mut(id)
-            && queue.cursor.due.page != place.page
         {
-            // The read determines when the page is due next.
-            queue.cursor.behind.insert(place.page, u64::MAX);
-            queue.cursor.crowded.remove(&place.page);
-            queue.cursor.due = place;
+            queue.begin_due_page(place);
         }
         let window = depage_window(cx, id);
         if purpose == Purpose::Search
             && let Some(queue) = cx.state.queues.get_mut(id)
             && let Some(least) = queue.searched_least(window)
         {
-            let from = least.max(queue.cursor.next);
+            let from = least.max(queue.cursor().next);
             queue.skip_search_to(from, place, window);
         }
         let page = cx.state.pages.get(place.page);
@@ -189,14 +184,8 @@ impl Depager {
         let Some(queue) = cx.state.queues.get_mut(id) else {
             return;
         };
-        queue.cursor.reading = Some(purpose);
-        match purpose {
-            Purpose::Next => queue.read_up_to(place),
-            Purpose::Search => queue.cursor.search = place,
-            Purpose::Due => queue.cursor.due = place,
-        }
-        let length = capacity.max(queue.cursor.at_least);
-        let read = self.request_read(cx, place, length, turn);
+        let length = capacity.max(queue.begin_read(purpose, place));
+        let read = self.request_read(&cx.state, place, length, turn);
         read.readers.push((id, purpose));
     }
 
@@ -211,7 +200,7 @@ impl Depager {
         turn: &mut Turn<'_>,
     ) {
         let (page_id, offset, cut_short) = chunk;
-        let Some(from) = end_read(cx, id, purpose) else {
+        let Some(from) = end_read(&mut cx.state, id, purpose) else {
             return;
         };
         cx.to_depage.insert(id);
@@ -228,7 +217,8 @@ impl Depager {
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
-        let Some((found, mut missing, mut index, unseen)) = decode_chunk(cx, pass, &mut entries)
+        let Some((found, mut missing, mut index, unseen)) =
+            decode_chunk(&cx.state, pass, &mut entries)
         else {
             self.unknown_format = Some(page_id);
             return;
@@ -239,7 +229,7 @@ impl Depager {
         }
         let resume = entries.resume();
         if let Some(queue) = cx.state.queues.get_mut(id) {
-            queue.cursor.at_least = if last { 0 } else { resume.at_least as u64 };
+            queue.read_at_least(if last { 0 } else { resume.at_least as u64 });
         }
         let damaged = entries.damaged().first();
         let what = damaged
@@ -249,24 +239,24 @@ impl Depager {
             index,
             offset: unseen.unwrap_or(resume.offset),
         };
-        let to = take_in(cx, pass, found, turn).unwrap_or(end);
+        let to = pass.take_in(cx, found, turn).unwrap_or(end);
         missing.retain(|index| *index < to.index);
         report_lost(cx, id, page_id, &missing, what, turn);
-        advance_cursor(cx, pass, to);
+        pass.advance_cursor(cx, to);
     }
 }
 
 /// Whether the queue will get more messages from its pages without any client action.
 pub(crate) fn is_depaging(cx: &Context, id: QueueId, wall: u64) -> bool {
     let queue = cx.state.queues.get(id);
-    let reading = queue.is_some_and(|queue| queue.cursor.reading.is_some());
+    let reading = queue.is_some_and(|queue| queue.cursor().reading.is_some());
     reading || cx.to_depage.contains(&id) || next_read(cx, id, wall).is_some()
 }
 
 /// What a queue reads next.
 fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
     let queue = cx.state.queues.get(id)?;
-    let cursor = &queue.cursor;
+    let cursor = queue.cursor();
     if cursor.due.page != PageId(0) {
         let due = cursor.due;
         let there = cx.state.pages.get(due.page);
@@ -283,22 +273,22 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
         };
         return Some((Purpose::Due, place));
     }
-    if (queue.consumers.is_empty() || queue.is_suspended()) && !queue.is_redistributing() {
+    if (queue.consumers().is_empty() || queue.is_suspended()) && !queue.is_redistributing() {
         return None;
     }
-    if may_depage(cx, id, Purpose::Next) && !has_prefetched(cx, id) {
-        return Some((Purpose::Next, next_place(cx, id, cursor.next)?));
+    if may_depage(cx, id, Purpose::Next) && !has_prefetched(&cx.state, id) {
+        return Some((Purpose::Next, next_place(&cx.state, id, cursor.next)?));
     }
     let from = queue
         .searched_least(depage_window(cx, id))?
         .max(cursor.next);
-    Some((Purpose::Search, next_place(cx, id, from)?))
+    Some((Purpose::Search, next_place(&cx.state, id, from)?))
 }
 
 /// The first position at or after `from` in a page that has visible messages and pending ones for the queue.
-pub(crate) fn next_place(cx: &Context, id: QueueId, from: Place) -> Option<Place> {
-    let address = cx.state.queues.get(id)?.address_id();
-    for (page_id, page) in cx.state.pages.after(address, from.page) {
+pub(crate) fn next_place(state: &State, id: QueueId, from: Place) -> Option<Place> {
+    let address = state.queues.get(id)?.address_id();
+    for (page_id, page) in state.pages.after(address, from.page) {
         let index = if page_id == from.page { from.index } else { 0 };
         let pending = page.share(id).and_then(|share| share.pending.last());
         if pending.is_none_or(|last| last < index) {
@@ -318,12 +308,12 @@ pub(crate) fn next_place(cx: &Context, id: QueueId, from: Place) -> Option<Place
 }
 
 /// Whether the pages hold pending messages that the sequential read has not reached.
-fn has_unread(cx: &Context, id: QueueId) -> bool {
-    let Some(queue) = cx.state.queues.get(id) else {
+fn has_unread(state: &State, id: QueueId) -> bool {
+    let Some(queue) = state.queues.get(id) else {
         return false;
     };
-    let next = queue.cursor.next;
-    let pages = cx.state.pages.after(queue.address_id(), next.page);
+    let next = queue.cursor().next;
+    let pages = state.pages.after(queue.address_id(), next.page);
     let mut unread = pages.filter(|(page_id, page)| {
         let pending = page.share(id).and_then(|share| share.pending.last());
         pending.is_some_and(|last| *page_id > next.page || last >= next.index)
@@ -362,20 +352,20 @@ fn read_from_memory(
         window: depage_window(cx, id),
         wall: turn.now.wall,
     };
-    let to = take_in(cx, pass, found, turn).unwrap_or(Place {
+    let to = pass.take_in(cx, found, turn).unwrap_or(Place {
         index: end,
         ..place
     });
-    advance_cursor(cx, pass, to);
+    pass.advance_cursor(cx, to);
     cx.to_depage.insert(id);
 }
 
 /// Decodes a chunk for a queue. Returns its messages, the missing indices, the next index, and the offset of the first
 /// message that is not visible yet. `None`: an entry is intact but has an unknown format, and must not be discarded.
-fn decode_chunk(cx: &Context, pass: Pass, entries: &mut Entries<'_>) -> Option<DecodedChunk> {
+fn decode_chunk(state: &State, pass: Pass, entries: &mut Entries<'_>) -> Option<DecodedChunk> {
     let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), pass.from.index);
     let mut unseen = None;
-    let page = cx.state.pages.get(pass.from.page);
+    let page = state.pages.get(pass.from.page);
     let share = page.and_then(|page| page.share(pass.queue));
     let visible = page.map_or(0, Page::visible);
     let mut addresses = LastAddress::default();
@@ -390,7 +380,7 @@ fn decode_chunk(cx: &Context, pass: Pass, entries: &mut Entries<'_>) -> Option<D
         missing.extend(next..entry.index);
         next = entry.index + 1;
         let pending = share.is_some_and(|share| share.pending.contains(entry.index));
-        if !pending || !is_wanted(cx, pass, &entry, &mut addresses) {
+        if !pending || !is_wanted(state, pass, &entry, &mut addresses) {
             continue;
         }
         found.push(ReadMessage {
@@ -403,40 +393,33 @@ fn decode_chunk(cx: &Context, pass: Pass, entries: &mut Entries<'_>) -> Option<D
 }
 
 /// Ends the queue's read, and returns the position at which it began.
-pub(super) fn end_read(cx: &mut Context, id: QueueId, purpose: Purpose) -> Option<Place> {
-    let queue = cx.state.queues.get_mut(id)?;
-    queue.cursor.reading = None;
-    Some(match purpose {
-        Purpose::Next => queue.cursor.next,
-        Purpose::Search => queue.cursor.search,
-        Purpose::Due => queue.cursor.due,
-    })
+pub(super) fn end_read(state: &mut State, id: QueueId, purpose: Purpose) -> Option<Place> {
+    Some(state.queues.get_mut(id)?.end_read(purpose))
 }
 
-/// Moves the cursor of the pass's purpose to `to`.
-pub(super) fn advance_cursor(cx: &mut Context, pass: Pass, to: Place) {
-    let page = cx.state.pages.get(to.page);
-    let ends = page.is_none_or(|page| to.index >= page.visible());
-    // Messages that are added or become visible later may expire too.
-    let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
-    let Some(queue) = cx.state.queues.get_mut(pass.queue) else {
-        return;
-    };
-    match pass.purpose {
-        Purpose::Next => queue.read_up_to(to),
-        Purpose::Search => {
-            queue.cursor.search = to;
-            queue.searched(pass.from, to, pass.window);
-        }
-        Purpose::Due => {
-            queue.cursor.due = if ends { Place::default() } else { to };
-            if ends && !is_final {
-                queue.cursor.rescan_for_expiry(to.page);
+impl Pass {
+    /// Moves the cursor of the pass's purpose to `to`.
+    pub(super) fn advance_cursor(self, cx: &mut Context, to: Place) {
+        let page = cx.state.pages.get(to.page);
+        let ends = page.is_none_or(|page| to.index >= page.visible());
+        // Messages that are added or become visible later may expire too.
+        let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
+        let Some(queue) = cx.state.queues.get_mut(self.queue) else {
+            return;
+        };
+        match self.purpose {
+            Purpose::Next => queue.read_up_to(to),
+            Purpose::Search => queue.advance_search(self.from, to, self.window),
+            Purpose::Due => {
+                queue.advance_due((!ends).then_some(to));
+                if ends && !is_final {
+                    queue.rescan_for_expiry(to.page);
+                }
             }
         }
+        cx.set_alarm(self.queue);
+        cx.mark_dirty(self.queue);
     }
-    cx.set_alarm(pass.queue);
-    cx.mark_dirty(pass.queue);
 }
 
 /// Schedules reads of pages with expired messages, so that these expire without being consumed.
@@ -450,8 +433,7 @@ pub(crate) fn scan_expired_pages(cx: &mut Context, wall: u64) {
         let Some(of) = cx.state.queues.get_mut(queue) else {
             continue;
         };
-        if let Entry::Vacant(unknown) = of.cursor.behind.entry(page) {
-            unknown.insert(wall);
+        if of.scan_for_expiry(page, wall) {
             cx.to_depage.insert(queue);
         }
     }

@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::Purpose;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// The depage window of a queue, in bytes, while paging addresses have no memory left.
@@ -46,7 +47,7 @@ pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
             bytes.min(WINDOW_UNDER_PRESSURE)
         },
         messages,
-        left: free.max(all.saturating_sub(cx.state.from_pages.bytes)),
+        left: free.max(all.saturating_sub(cx.state.depaged_memory().bytes)),
     }
 }
 
@@ -62,8 +63,8 @@ pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u6
         return 0;
     };
     let window = depage_window(cx, id);
-    let (all, ahead) = (queue.cursor.in_memory, queue.cursor.ahead.memory());
-    let away = queue.cursor.reserved.memory();
+    let (all, ahead) = (queue.cursor().in_memory, queue.cursor().ahead.memory());
+    let away = queue.cursor().reserved.memory();
     let messages = all.messages.saturating_sub(ahead.messages + away.messages);
     let bytes = all.bytes.saturating_sub(ahead.bytes + away.bytes);
     let times = if purpose == Purpose::Due { 2 } else { 1 };
@@ -79,11 +80,11 @@ pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u6
 
 /// Whether the ready messages have reached `prefetch-page-bytes` or `prefetch-page-messages`. A prefetch limit applies
 /// only if it is below the corresponding read limit.
-pub(super) fn has_prefetched(cx: &Context, id: QueueId) -> bool {
-    let Some(queue) = cx.state.queues.get(id) else {
+pub(super) fn has_prefetched(state: &State, id: QueueId) -> bool {
+    let Some(queue) = state.queues.get(id) else {
         return false;
     };
-    let address = cx.state.addresses.get(queue.address_id());
+    let address = state.addresses.get(queue.address_id());
     let Some(settings) = address.map(|address| &address.settings) else {
         return false;
     };
@@ -109,17 +110,10 @@ pub(super) fn note_reads_held(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
-    let wanted = queue.is_starved();
-    let cursor = &mut queue.cursor;
-    let now = turn.now.monotonic;
-    let recently = cursor
-        .held_warned
-        .is_some_and(|warned| now.since(warned) < WARN_EVERY);
-    if !full || !wanted || recently || cursor.in_memory.messages == 0 {
+    if !full || !queue.take_starvation_warning(turn.now.monotonic, WARN_EVERY) {
         return;
     }
-    cursor.held_warned = Some(now);
-    let in_memory = cursor.in_memory;
+    let in_memory = queue.cursor().in_memory;
     let (address, queue) = (queue.address_id(), queue.name().clone());
     let Some(address) = cx.state.addresses.get(address) else {
         return;

@@ -12,13 +12,14 @@ use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::packet_id::reserve_again;
+use crate::state::State;
 use crate::storage::page::Entry;
 use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
 use crate::turn::Turn;
 
 /// Whether a message in a page is needed, and so worth copying out of the read buffer.
 pub(super) fn is_wanted(
-    cx: &Context,
+    state: &State,
     pass: Pass,
     entry: &Entry<'_>,
     addresses: &mut LastAddress,
@@ -26,20 +27,20 @@ pub(super) fn is_wanted(
     pass.purpose != Purpose::Search
         || entry
             .decode_shared(addresses)
-            .and_then(|record| searching_consumer(cx, pass, entry.index, &record.message))
+            .and_then(|record| searching_consumer(state, pass, entry.index, &record.message))
             .is_some()
 }
 
 /// The searching consumer that accepts a message, if any.
 fn searching_consumer(
-    cx: &Context,
+    state: &State,
     pass: Pass,
     index: u32,
     message: &Message,
 ) -> Option<ConsumerKey> {
-    let queue = cx.state.queues.get(pass.queue)?;
+    let queue = state.queues.get(pass.queue)?;
     let origin = origin_of(
-        cx,
+        state,
         PagePlace {
             page: pass.from.page,
             index,
@@ -49,169 +50,166 @@ fn searching_consumer(
 }
 
 /// The connection that sent a paged message; 0 if unknown.
-pub(crate) fn origin_of(cx: &Context, place: PagePlace) -> ConnectionId {
-    let page = cx.state.pages.get(place.page);
+pub(crate) fn origin_of(state: &State, place: PagePlace) -> ConnectionId {
+    let page = state.pages.get(place.page);
     page.map_or_else(ConnectionId::default, |page| page.origins.of(place.index))
 }
 
-/// Takes messages of a page into the queue's memory. Returns where it stopped if they did not all fit.
-pub(super) fn take_in(
-    cx: &mut Context,
-    pass: Pass,
-    found: Vec<ReadMessage>,
-    turn: &mut Turn<'_>,
-) -> Option<Place> {
-    for ReadMessage {
-        index,
-        offset,
-        record,
-    } in found
-    {
-        let place = PagePlace {
-            page: pass.from.page,
+impl Pass {
+    /// Takes messages of a page into the queue's memory. Returns where it stopped if they did not all fit.
+    pub(super) fn take_in(
+        self,
+        cx: &mut Context,
+        found: Vec<ReadMessage>,
+        turn: &mut Turn<'_>,
+    ) -> Option<Place> {
+        for ReadMessage {
             index,
-        };
-        let message = &record.message;
-        let Some(mark) = mark_of_absent(cx, pass.queue, place, message.id) else {
-            continue;
-        };
-        if !is_for_now(cx, pass, place, message, mark) {
-            continue;
-        }
-        let enough = pass.purpose == Purpose::Next && has_prefetched(cx, pass.queue);
-        let searches = pass.purpose == Purpose::Search;
-        let takes = searches || (!enough && may_depage(cx, pass.queue, pass.purpose));
-        if !has_expired(cx, pass.queue, message, pass.wall) && !takes {
-            if pass.purpose == Purpose::Due {
-                wait_for_capacity(cx, pass.queue, place.page);
+            offset,
+            record,
+        } in found
+        {
+            let place = PagePlace {
+                page: self.from.page,
+                index,
+            };
+            let message = &record.message;
+            let Some(mark) = mark_of_absent(&cx.state, self.queue, place, message.id) else {
+                continue;
+            };
+            if !self.is_for_now(cx, place, message, mark) {
                 continue;
             }
-            return Some(Place {
-                page: place.page,
-                index,
-                offset: offset.unwrap_or(pass.from.offset),
-            });
-        }
-        let finder = if searches {
-            searching_consumer(cx, pass, index, message)
-        } else {
-            None
-        };
-        take_one(cx, pass, place, &record, mark, finder, turn);
-        let window = depage_window(cx, pass.queue);
-        if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(pass.queue)) {
-            let behind = Place {
-                page: place.page,
-                index: index + 1,
-                offset: offset.unwrap_or(pass.from.offset),
+            let enough = self.purpose == Purpose::Next && has_prefetched(&cx.state, self.queue);
+            let searches = self.purpose == Purpose::Search;
+            let takes = searches || (!enough && may_depage(cx, self.queue, self.purpose));
+            if !has_expired(&cx.state, self.queue, message, self.wall) && !takes {
+                if self.purpose == Purpose::Due {
+                    wait_for_capacity(&mut cx.state, self.queue, place.page);
+                    continue;
+                }
+                return Some(Place {
+                    page: place.page,
+                    index,
+                    offset: offset.unwrap_or(self.from.offset),
+                });
+            }
+            let finder = if searches {
+                searching_consumer(&cx.state, self, index, message)
+            } else {
+                None
             };
-            queue.stop_search_if_full(finder, behind, window);
+            self.take_one(cx, place, &record, mark, finder, turn);
+            let window = depage_window(cx, self.queue);
+            if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(self.queue)) {
+                let behind = Place {
+                    page: place.page,
+                    index: index + 1,
+                    offset: offset.unwrap_or(self.from.offset),
+                };
+                queue.stop_search_if_full(finder, behind, window);
+            }
+        }
+        None
+    }
+
+    /// Whether a message is to be taken now. One that is not due yet is left in its page.
+    fn is_for_now(self, cx: &mut Context, place: PagePlace, message: &Message, mark: Mark) -> bool {
+        if has_expired(&cx.state, self.queue, message, self.wall) {
+            return true;
+        }
+        match self.purpose {
+            Purpose::Due => self.is_due(cx, place, message, mark),
+            Purpose::Search
+                if searching_consumer(&cx.state, self, place.index, message).is_none() =>
+            {
+                false
+            }
+            Purpose::Search | Purpose::Next => {
+                let now = is_handed_over(&cx.state, self.queue)
+                    || mark.scheduled <= self.wall
+                    || may_hold_scheduled(cx, self.queue);
+                if !now {
+                    leave_behind(cx, self.queue, place.page, message, mark);
+                }
+                now
+            }
         }
     }
-    None
+
+    fn take_one(
+        self,
+        cx: &mut Context,
+        place: PagePlace,
+        record: &MessageRecord,
+        mark: Mark,
+        finder: Option<ConsumerKey>,
+        turn: &mut Turn<'_>,
+    ) {
+        let (id, message) = (self.queue, record.message.id);
+        if self.purpose == Purpose::Next {
+            release_after(cx, id, message, turn);
+            reveal_up_to(cx, id, Some(message));
+        }
+        let origin = origin_of(&cx.state, place);
+        cx.state
+            .put_on(id, &record.message, mark.count, mark.scheduled);
+        cx.state.mark_paged(id, message, place, finder);
+        if let Some(queue) = cx.state.queues.get_mut(id) {
+            queue.set_origin(message, origin);
+            queue.uncount_added();
+        }
+        if reserve_again(&mut cx.state, id, message, turn) {
+            return;
+        }
+        if has_expired(&cx.state, id, &record.message, turn.now.wall) {
+            cx.expired.push_back((id, message));
+        } else {
+            cx.make_ready(id, message, turn.now);
+        }
+    }
+
+    /// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
+    /// although it may expire.
+    fn is_due(self, cx: &mut Context, place: PagePlace, message: &Message, mark: Mark) -> bool {
+        let queue = cx.state.queues.get(self.queue);
+        let next = queue.map_or_else(Place::default, |queue| queue.cursor().next);
+        let come_to = (place.page, place.index) < (next.page, next.index);
+        if is_handed_over(&cx.state, self.queue) {
+            return come_to;
+        }
+        if come_to && mark.scheduled <= self.wall {
+            return true;
+        }
+        let scheduled = if come_to { mark.scheduled } else { 0 };
+        let mark = Mark { scheduled, ..mark };
+        leave_behind(cx, self.queue, place.page, message, mark);
+        false
+    }
 }
 
 /// The delivery count and scheduled time of a message that is pending for the queue and not in memory.
 pub(crate) fn mark_of_absent(
-    cx: &Context,
+    state: &State,
     id: QueueId,
     place: PagePlace,
     message: MessageId,
 ) -> Option<Mark> {
-    let share = cx.state.pages.get(place.page)?.share(id)?;
-    let absent = cx.state.queues.get(id)?.entry(message).is_none();
+    let share = state.pages.get(place.page)?.share(id)?;
+    let absent = state.queues.get(id)?.entry(message).is_none();
     let left = share.pending.contains(place.index) && absent;
     left.then(|| share.marks.get(&place.index).copied().unwrap_or_default())
 }
 
 /// Whether a message has expired. One that a client may already have does not expire, and is sent again in order
 /// [MQTT-4.3.3-7].
-fn has_expired(cx: &Context, id: QueueId, message: &Message, wall: u64) -> bool {
-    message.is_expired(wall) && !cx.state.client_sessions.is_away(id, message.id)
-}
-
-/// Whether a message is to be taken now. One that is not due yet is left in its page.
-fn is_for_now(
-    cx: &mut Context,
-    pass: Pass,
-    place: PagePlace,
-    message: &Message,
-    mark: Mark,
-) -> bool {
-    if has_expired(cx, pass.queue, message, pass.wall) {
-        return true;
-    }
-    match pass.purpose {
-        Purpose::Due => is_due(cx, pass, place, message, mark),
-        Purpose::Search if searching_consumer(cx, pass, place.index, message).is_none() => false,
-        Purpose::Search | Purpose::Next => {
-            let now = is_handed_over(cx, pass.queue)
-                || mark.scheduled <= pass.wall
-                || may_hold_scheduled(cx, pass.queue);
-            if !now {
-                leave_behind(cx, pass.queue, place.page, message, mark);
-            }
-            now
-        }
-    }
-}
-
-fn take_one(
-    cx: &mut Context,
-    pass: Pass,
-    place: PagePlace,
-    record: &MessageRecord,
-    mark: Mark,
-    finder: Option<ConsumerKey>,
-    turn: &mut Turn<'_>,
-) {
-    let (id, message) = (pass.queue, record.message.id);
-    if pass.purpose == Purpose::Next {
-        release_after(cx, id, message, turn);
-        reveal_up_to(cx, id, Some(message));
-    }
-    let origin = origin_of(cx, place);
-    cx.state
-        .put_on(id, &record.message, mark.count, mark.scheduled);
-    cx.state.mark_paged(id, message, place, finder);
-    if let Some(queue) = cx.state.queues.get_mut(id) {
-        if let Some(entry) = queue.entry_mut(message) {
-            entry.origin = origin;
-        }
-        // It was counted when it was routed.
-        queue.counters.added -= 1;
-    }
-    if reserve_again(cx, id, message, turn) {
-        return;
-    }
-    if has_expired(cx, id, &record.message, turn.now.wall) {
-        cx.expired.push_back((id, message));
-    } else {
-        cx.make_ready(id, message, turn.now);
-    }
-}
-
-/// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
-/// although it may expire.
-fn is_due(cx: &mut Context, pass: Pass, place: PagePlace, message: &Message, mark: Mark) -> bool {
-    let queue = cx.state.queues.get(pass.queue);
-    let next = queue.map_or_else(Place::default, |queue| queue.cursor.next);
-    let come_to = (place.page, place.index) < (next.page, next.index);
-    if is_handed_over(cx, pass.queue) {
-        return come_to;
-    }
-    if come_to && mark.scheduled <= pass.wall {
-        return true;
-    }
-    let scheduled = if come_to { mark.scheduled } else { 0 };
-    let mark = Mark { scheduled, ..mark };
-    leave_behind(cx, pass.queue, place.page, message, mark);
-    false
+fn has_expired(state: &State, id: QueueId, message: &Message, wall: u64) -> bool {
+    message.is_expired(wall) && !state.client_sessions.is_away(id, message.id)
 }
 
 /// Whether all messages of the queue are due, because it is being handed to another node.
-fn is_handed_over(cx: &Context, id: QueueId) -> bool {
-    cx.state.queues.get(id).is_some_and(|it| it.is_handed_over)
+fn is_handed_over(state: &State, id: QueueId) -> bool {
+    state.queues.get(id).is_some_and(|it| it.is_handed_over())
 }
 
 /// Leaves a message in its page until it is due or expires.
@@ -225,15 +223,15 @@ fn leave_behind(cx: &mut Context, id: QueueId, page: PageId, message: &Message, 
 }
 
 /// Marks a page whose due messages must wait for capacity in the depage window.
-fn wait_for_capacity(cx: &mut Context, id: QueueId, page: PageId) {
-    if let Some(queue) = cx.state.queues.get_mut(id) {
-        queue.cursor.crowded.insert(page);
+fn wait_for_capacity(state: &mut State, id: QueueId, page: PageId) {
+    if let Some(queue) = state.queues.get_mut(id) {
+        queue.wait_for_capacity(page);
     }
 }
 
 pub(super) fn leave_until(cx: &mut Context, id: QueueId, page: PageId, at: u64) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
-        queue.cursor.leave_behind(page, at);
+        queue.leave_in_page(page, at);
     }
     cx.set_alarm(id);
 }
@@ -241,7 +239,7 @@ pub(super) fn leave_until(cx: &mut Context, id: QueueId, page: PageId, at: u64) 
 /// Whether a scheduled message may be taken into memory: only while the depage window is less than half full.
 fn may_hold_scheduled(cx: &Context, id: QueueId) -> bool {
     let queue = cx.state.queues.get(id);
-    let in_memory = queue.map_or_else(Ledger::default, |queue| queue.cursor.in_memory);
+    let in_memory = queue.map_or_else(Ledger::default, |queue| queue.cursor().in_memory);
     let window = depage_window(cx, id);
     in_memory.bytes < window.bytes / 2 && in_memory.messages < window.messages / 2
 }
@@ -256,12 +254,7 @@ pub(super) fn release_after(
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
-    if queue.cursor.after.is_empty() {
-        return;
-    }
-    let later = queue.cursor.after.split_off(&message);
-    let now = std::mem::replace(&mut queue.cursor.after, later);
-    for message in now {
+    for message in queue.take_held_before(message) {
         cx.make_ready(id, message, turn.now);
     }
 }

@@ -6,25 +6,25 @@ use hind_model::address::settings::PageFullPolicy;
 use hind_model::id::AddressId;
 
 use super::PageStore;
-use crate::context::Context;
 use crate::notice::{Notice, PageLimit};
+use crate::state::State;
 use crate::turn::Turn;
 
 impl PageStore {
     /// The `page-full-policy` of an address whose pages have reached their limit.
-    pub(crate) fn page_limit_policy(&self, cx: &Context, id: AddressId) -> Option<PageFullPolicy> {
+    pub(crate) fn page_limit_policy(&self, state: &State, id: AddressId) -> Option<PageFullPolicy> {
         let full = self.full.contains(&id);
-        let address = cx.state.addresses.get(id).filter(|_| full)?;
+        let address = state.addresses.get(id).filter(|_| full)?;
         address.settings.page_full_policy
     }
 
     /// Checks the limits after a message was added to a page of the address.
-    pub(super) fn check_page_limit(&mut self, cx: &Context, id: AddressId, turn: &mut Turn<'_>) {
+    pub(super) fn check_page_limit(&mut self, state: &State, id: AddressId, turn: &mut Turn<'_>) {
         if self.full.contains(&id) {
             return;
         }
-        if let Some(limit) = page_limit_reached(cx, id)
-            && let Some(address) = cx.state.addresses.get(id)
+        if let Some(limit) = page_limit_reached(state, id)
+            && let Some(address) = state.addresses.get(id)
         {
             self.full.insert(id);
             let address = address.record.name.clone();
@@ -34,14 +34,14 @@ impl PageStore {
     }
 
     /// Lets addresses that are below their limits page again. Runs at the end of a turn.
-    pub(super) fn release_page_limits(&mut self, cx: &Context, turn: &mut Turn<'_>) {
+    pub(super) fn release_page_limits(&mut self, state: &State, turn: &mut Turn<'_>) {
         let full = self.full.iter().copied();
         let free: Vec<AddressId> = full
-            .filter(|id| page_limit_reached(cx, *id).is_none())
+            .filter(|id| page_limit_reached(state, *id).is_none())
             .collect();
         for id in free {
             self.full.remove(&id);
-            if let Some(address) = cx.state.addresses.get(id) {
+            if let Some(address) = state.addresses.get(id) {
                 let address = address.record.name.clone();
                 turn.notices.push(Notice::PageLimitReleased { address });
             }
@@ -54,10 +54,10 @@ impl PageStore {
 /// As in Artemis, `page-limit-bytes` allows a whole number of pages, and the first surplus page is begun before
 /// anything is refused. `page-limit-messages` counts the pending messages of the longest queue. A page that was closed
 /// early counts by its size.
-fn page_limit_reached(cx: &Context, id: AddressId) -> Option<PageLimit> {
-    let settings = &cx.state.addresses.get(id)?.settings;
+fn page_limit_reached(state: &State, id: AddressId) -> Option<PageLimit> {
+    let settings = &state.addresses.get(id)?.settings;
     settings.page_full_policy?;
-    let of = cx.state.pages.of(id)?;
+    let of = state.pages.of(id)?;
     if let Some(limit) = settings.page_limit_bytes {
         let page_size = settings.page_size_bytes.max(1);
         let (pages, pages_max) = (of.bytes.div_ceil(page_size), limit / page_size);
@@ -72,7 +72,7 @@ fn page_limit_reached(cx: &Context, id: AddressId) -> Option<PageLimit> {
     }
     let limit = settings.page_limit_messages?;
     let (queue, messages) = of.queues.iter().max_by_key(|(_, messages)| **messages)?;
-    let queue = cx.state.queues.get(*queue)?;
+    let queue = state.queues.get(*queue)?;
     (*messages >= limit).then(|| PageLimit::Messages {
         queue: queue.name().clone(),
         messages: *messages,

@@ -8,34 +8,34 @@ use hind_model::message::Message;
 
 use super::intake::{leave_until, mark_of_absent};
 use crate::context::Context;
+use crate::state::State;
 use crate::storage::record::{Mark, PagePlace, Record};
 use crate::turn::Turn;
 
 /// Puts a paged message on its queue, held, so that an operation can treat it like one in memory. `false`: it is in
 /// memory already, or no longer on the queue. [`unload_paged`] undoes this.
 pub(crate) fn load_paged(
-    cx: &mut Context,
+    state: &mut State,
     id: QueueId,
     place: PagePlace,
     message: &Arc<Message>,
 ) -> bool {
-    let Some(mark) = mark_of_absent(cx, id, place, message.id) else {
+    let Some(mark) = mark_of_absent(state, id, place, message.id) else {
         return false;
     };
-    cx.state.put_on(id, message, mark.count, mark.scheduled);
-    cx.state.mark_paged(id, message.id, place, None);
-    if let Some(queue) = cx.state.queues.get_mut(id) {
-        // It was counted when it was routed.
-        queue.counters.added -= 1;
+    state.put_on(id, message, mark.count, mark.scheduled);
+    state.mark_paged(id, message.id, place, None);
+    if let Some(queue) = state.queues.get_mut(id) {
+        queue.uncount_added();
     }
     true
 }
 
 /// Drops a loaded message from memory if the operation has left it on the queue. It stays in its page.
-pub(crate) fn unload_paged(cx: &mut Context, id: QueueId, message: MessageId) {
-    let queue = cx.state.queues.get(id);
+pub(crate) fn unload_paged(state: &mut State, id: QueueId, message: MessageId) {
+    let queue = state.queues.get(id);
     if queue.is_some_and(|queue| queue.entry(message).is_some()) {
-        cx.state.take_off(id, message);
+        state.take_off(id, message);
     }
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn deliver_from_page(
     message: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(mark) = mark_of_absent(cx, queue, place, message) else {
+    let Some(mark) = mark_of_absent(&cx.state, queue, place, message) else {
         return false;
     };
     if mark.scheduled != 0 {

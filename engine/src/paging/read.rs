@@ -8,9 +8,9 @@ use hind_model::id::{PageId, QueueId};
 use hind_model::time::Instant;
 
 use super::{Depager, Read};
-use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::page_cursor::Place;
+use crate::state::State;
 use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
@@ -93,7 +93,7 @@ impl Depager {
     /// is already in progress or waits for a retry.
     pub(crate) fn request_read(
         &mut self,
-        cx: &Context,
+        state: &State,
         place: Place,
         length: u64,
         turn: &mut Turn<'_>,
@@ -102,7 +102,7 @@ impl Depager {
         if let Some(read) = self.retries.get_mut(part) {
             return read;
         }
-        let page = cx.state.pages.get(place.page);
+        let page = state.pages.get(place.page);
         let written = page.map_or(0, |page| page.written);
         self.reads.entry(part).or_insert_with(|| {
             turn.storage.ask(Request::Page(PageRequest::Read {
@@ -125,19 +125,19 @@ impl Depager {
     /// Schedules the retry of a failed read. Returns the read if its retries are exhausted or its page is gone.
     pub(crate) fn schedule_retry(
         &mut self,
-        cx: &Context,
+        state: &State,
         part: Part,
         mut read: Read,
         why: &str,
         turn: &mut Turn<'_>,
     ) -> Option<Read> {
         let pause = RETRY_DELAYS.get(read.failures).copied();
-        let page = cx.state.pages.get(part.0);
+        let page = state.pages.get(part.0);
         let (Some(pause), Some(page)) = (pause, page) else {
             return Some(read);
         };
         if read.failures == 0 {
-            let address = cx.state.addresses.get(page.address);
+            let address = state.addresses.get(page.address);
             let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
             turn.notices.push(Notice::PageReadFailed {
                 address,

@@ -16,11 +16,11 @@ pub(crate) fn forget_left_behind(cx: &mut Context, id: QueueId) {
     let Some(queue) = cx.state.queues.get(id) else {
         return;
     };
-    let left = queue.cursor.ahead.found_for(None);
+    let left = queue.cursor().ahead.found_for(None);
     if left.bytes <= window.bytes && left.messages <= window.messages {
         return;
     }
-    for (place, message) in queue.cursor.ahead.left_behind() {
+    for (place, message) in queue.cursor().ahead.left_behind() {
         let queue = cx.state.queues.get(id);
         let entry = queue.and_then(|queue| queue.entry(message));
         let Some(entry) = entry.filter(|entry| entry.place == Place::Ahead) else {

@@ -15,8 +15,8 @@ use crate::address::pages::Stage;
 use crate::address::paging::Paging;
 use crate::context::Context;
 use crate::notice::Notice;
-use crate::queue::page_cursor::Place;
 use crate::queue_operation::ring::trim_ring_pages;
+use crate::state::State;
 use crate::storage::page::{Appender, PageHeader};
 use crate::storage::record::{PagePlace, Record};
 use crate::storage::request::{PageRequest, Request};
@@ -59,19 +59,19 @@ impl PageStore {
             }
             before
                 .into_iter()
-                .for_each(|before| self.close_page(cx, before));
+                .for_each(|before| self.close_page(&mut cx.state, before));
             schedule_depage(cx, id);
         }
         let of = cx.state.pages.iter().map(|(_, page)| page.address);
         for address in of.collect::<BTreeSet<_>>() {
-            self.check_page_limit(cx, address, turn);
+            self.check_page_limit(&cx.state, address, turn);
         }
     }
 
     /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
-    pub(crate) fn delete_unknown(&mut self, cx: &Context, files: &[PageId], turn: &mut Turn<'_>) {
+    pub(crate) fn delete_unknown(&mut self, state: &State, files: &[PageId], turn: &mut Turn<'_>) {
         for id in files {
-            match cx.state.pages.get(*id) {
+            match state.pages.get(*id) {
                 None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
                 Some(page) if page.stage < Stage::Sealed => {
                     self.left_over.insert(*id);
@@ -102,15 +102,15 @@ impl PageStore {
         } else {
             page.held.insert(place.index);
         }
-        self.check_page_limit(cx, address, turn);
+        self.check_page_limit(&cx.state, address, turn);
     }
 
     /// Writes, seals and deletes the pages that are due for it. Runs at the end of a turn.
     pub(crate) fn finish_pages(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         for id in std::mem::take(&mut self.touched) {
             // A page that was written in the meantime may be sealed by now, and must never be written again.
-            if self.unwritten.contains(&id) && is_due_to_be_written(cx, id) {
-                self.write_page(cx, id, turn);
+            if self.unwritten.contains(&id) && is_due_to_be_written(&cx.state, id) {
+                self.write_page(&mut cx.state, id, turn);
             }
         }
         self.bound_unwritten(cx, turn);
@@ -125,7 +125,7 @@ impl PageStore {
             self.unblock_producers(cx, turn);
         }
         if !self.full.is_empty() {
-            self.release_page_limits(cx, turn);
+            self.release_page_limits(&cx.state, turn);
         }
     }
 
@@ -167,18 +167,18 @@ impl PageStore {
             let Some(id) = self.unwritten.first().copied() else {
                 return;
             };
-            self.write_page(cx, id, turn);
+            self.write_page(&mut cx.state, id, turn);
         }
     }
 
     /// Writes a page's unwritten messages to its file.
-    fn write_page(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
+    fn write_page(&mut self, state: &mut State, id: PageId, turn: &mut Turn<'_>) {
         self.unwritten.remove(&id);
-        let Some(page) = cx.state.pages.get(id) else {
+        let Some(page) = state.pages.get(id) else {
             return;
         };
         let closed = page.stage > Stage::Open;
-        let address = cx.state.addresses.get(page.address);
+        let address = state.addresses.get(page.address);
         let name = address.map_or("", |address| &address.record.name);
         let limit = address.map_or(u64::MAX, |address| address.settings.page_size_bytes);
         let file = self.files.entry(id).or_insert_with(|| {
@@ -188,7 +188,7 @@ impl PageStore {
                 name: name.to_owned(),
             })
         });
-        for kept in cx.state.pages.take_unwritten(id) {
+        for kept in state.pages.take_unwritten(id) {
             file.push(kept.index, &kept.record);
         }
         let more = file.collected();
@@ -201,12 +201,12 @@ impl PageStore {
         let request = file.take();
         let written = file.end();
         turn.storage.ask_all(request.map(Request::Page));
-        if let Some(page) = cx.state.pages.get_mut(id) {
+        if let Some(page) = state.pages.get_mut(id) {
             page.pieces.push((page.in_file, written));
             page.written = written;
         }
         if written >= limit {
-            self.close_page(cx, id);
+            self.close_page(state, id);
         }
     }
 
@@ -223,16 +223,16 @@ impl PageStore {
         while self.open > limit / 2
             && let Some((_, id)) = open.pop()
         {
-            self.close_page(cx, id);
+            self.close_page(&mut cx.state, id);
             if self.unwritten.contains(&id) {
-                self.write_page(cx, id, turn);
+                self.write_page(&mut cx.state, id, turn);
             }
         }
     }
 
     /// Closes a page to new messages so that it can be sealed. Compaction also uses this to free journal space.
-    pub(crate) fn close_page(&mut self, cx: &mut Context, id: PageId) {
-        let Some(page) = cx.state.pages.get_mut(id) else {
+    pub(crate) fn close_page(&mut self, state: &mut State, id: PageId) {
+        let Some(page) = state.pages.get_mut(id) else {
             return;
         };
         if page.stage > Stage::Open {
@@ -248,7 +248,7 @@ impl PageStore {
         self.open -= written;
         self.sealing.insert(id, written);
         self.closed.insert(id);
-        if let Some(address) = cx.state.addresses.get_mut(address)
+        if let Some(address) = state.addresses.get_mut(address)
             && address.paging.open == Some(id)
         {
             address.paging.open = None;
@@ -284,11 +284,7 @@ impl PageStore {
                 }
                 for queue in address.queues.clone() {
                     if let Some(queue) = cx.state.queues.get_mut(queue) {
-                        queue.cursor.behind.remove(&id);
-                        queue.cursor.crowded.remove(&id);
-                        if queue.cursor.due.page == id {
-                            queue.cursor.due = Place::default();
-                        }
+                        queue.forget_page(id);
                     }
                     cx.set_alarm(queue);
                     // The queue may have been waiting for this last page.
@@ -373,10 +369,10 @@ fn schedule_depage(cx: &mut Context, id: PageId) {
     cx.to_depage.extend(queues);
 }
 
-fn is_due_to_be_written(cx: &Context, id: PageId) -> bool {
-    let page = cx.state.pages.get(id);
+fn is_due_to_be_written(state: &State, id: PageId) -> bool {
+    let page = state.pages.get(id);
     page.is_none_or(|page| {
-        let address = cx.state.addresses.get(page.address);
+        let address = state.addresses.get(page.address);
         let size = address.map_or(PIECE, |address| address.settings.page_size_bytes);
         page.unwritten_bytes >= PIECE.min(size) || page.stage > Stage::Open
     })
@@ -397,10 +393,10 @@ pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Tu
         .filter_map(|id| cx.state.queues.get(*id));
     let in_memory: u64 = queues
         .clone()
-        .map(|queue| queue.cursor.in_memory.messages)
+        .map(|queue| queue.cursor().in_memory.messages)
         .sum();
     // New messages must not overtake read-ahead ones that the cursor has not reached.
-    let in_order = queues.clone().all(|queue| queue.cursor.ahead.is_empty());
+    let in_order = queues.clone().all(|queue| queue.cursor().ahead.is_empty());
     if left == in_memory
         && in_order
         && let Some(address) = cx.state.addresses.get_mut(id)

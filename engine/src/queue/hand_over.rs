@@ -12,6 +12,7 @@ const END_OF_TIME: u64 = u64::MAX - 1;
 impl Queue {
     /// Suspends pauses, schedules and the options that would keep a message from the next consumer, or on the queue.
     pub(crate) fn begin_hand_over(&mut self) {
+        self.cursor.read_before = None;
         self.is_handed_over = true;
         let options = &mut self.options;
         (options.max_consumers, options.consumers_before_dispatch) = (None, 0);

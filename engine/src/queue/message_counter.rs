@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use super::Counters;
+use super::{Counters, Queue};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -89,6 +89,25 @@ impl MessageCounter {
     }
 }
 
+impl Queue {
+    /// Its message counter, which is created now if it has none.
+    pub(crate) fn start_message_counter(&mut self, wall: u64) -> &mut MessageCounter {
+        self.message_counter
+            .get_or_insert_with(|| Box::new(MessageCounter::new(wall)))
+    }
+
+    /// Its message counter, if it has been started.
+    pub(crate) fn message_counter_mut(&mut self) -> Option<&mut MessageCounter> {
+        self.message_counter.as_deref_mut()
+    }
+
+    /// Adds a sample of the queue's counters to its message counter, which keeps `days` of history.
+    pub(crate) fn sample_counters(&mut self, wall: u64, days: u64) {
+        let counters = self.counters;
+        self.start_message_counter(wall)
+            .sample(&counters, wall, days);
+    }
+}
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A queue: its messages, the delivery state of each, and its consumers.
 
+mod accessors;
 pub(crate) mod browse;
 pub mod consumer;
 mod deliver;
@@ -8,16 +9,19 @@ pub(crate) mod depage_limit;
 mod direct_delivery;
 pub mod dispatch;
 mod dispatch_delay;
+mod entry;
 mod exclusive;
 mod expiry;
 pub mod group;
 mod hand_over;
 mod invariants;
 mod last_value;
+mod lifetime;
 pub(crate) mod listing;
 pub(crate) mod message_counter;
 mod non_destructive;
 pub mod page_cursor;
+mod page_read;
 pub(crate) mod pause;
 mod purge;
 mod read_ahead;
@@ -36,10 +40,11 @@ use std::sync::Arc;
 
 use hind_model::address::queue_options;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{AddressId, ConnectionId, MessageId, PageId, QueueId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
+use crate::compat::with_released_fields;
 use crate::consumer_key::ConsumerKey;
 use crate::id_map::IdMap;
 use crate::storage::record::{PagePlace, QueueRecord};
@@ -95,93 +100,97 @@ pub struct Entry {
     pub shared: bool,
 }
 
-/// A queue with its messages and consumers.
-///
-/// *Invariants*: an id is in `ready` exactly if its entry is [`Place::Ready`], and in `scheduled` exactly if it is
-/// [`Place::Scheduled`]; `held`, `delivering` and `waiting` agree with the entries; `ready_bytes` is the size of the
-/// ready messages; every entry with an expiration is in `expiring`; every consumer that [`Consumer::can_receive`] is in
-/// `available`.
-#[derive(Debug)]
-pub struct Queue {
-    /// The queue's journal record.
-    pub record: QueueRecord,
-    /// The name of its address.
-    pub address: Arc<str>,
-    /// Whether the queue and its durable messages are in the journal.
-    pub durable: bool,
-    /// The first message in the journal, if the queue became durable when it already had messages. No page begun before
-    /// it holds a later message.
-    pub(crate) logged_from: MessageId,
-    /// Whether the queue is deleted with its last consumer.
-    pub temporary: bool,
-    /// The connection with which the queue is deleted.
-    pub owner: Option<ConnectionId>,
-    /// Whether the queue comes from the configuration.
-    pub configured: bool,
-    /// Whether management shows it as internal, until the broker stops.
-    pub(crate) internal: bool,
-    /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
-    pub(crate) is_unroutable: bool,
-    /// Whether its messages are being handed to another node.
-    pub(crate) is_handed_over: bool,
-    /// The parsed options.
-    pub options: queue_options::QueueOptions,
-    /// Parsed filter; `None`: everything enters.
-    pub filter: Option<Selector>,
-    /// The filter cannot be parsed: nothing enters.
-    pub filter_broken: bool,
-    /// Since when it has had no consumer, ms since 1970; `None`: never had one, or has one now.
-    pub unused_since: Option<u64>,
-    /// The connection of the only consumer, if that consumer is no-local. Messages from that connection do not enter,
-    /// because they would never be consumed.
-    pub no_local_of: Option<ConnectionId>,
-    /// The client id of a no-local subscriber. Messages that this client publishes do not enter.
-    pub excludes: Option<Arc<str>>,
-    /// The message counters since the broker started.
-    pub counters: Counters,
-    /// Created by its first sample or listing.
-    pub(crate) message_counter: Option<Box<message_counter::MessageCounter>>,
-    /// When the queue's timer for scheduled messages fires, ms since 1970.
-    pub(crate) alarm: Option<u64>,
-    /// The read position in the address's pages.
-    pub cursor: LazyCursor,
-    pub(crate) pauses: Pauses,
-    dispatch_delay: DispatchDelay,
-    /// The consumer that receives all messages.
-    exclusive: Option<ConsumerKey>,
-    groups: Option<Box<Groups>>,
-    values: Option<Box<LastValues>>,
-    /// The length that a ring queue may keep: its length when it was last trimmed.
-    ring_len: usize,
-    last_slow_check: Option<Box<LastCheck>>,
-    /// Boxed, because most queues have one and a node of the map has space for eleven.
-    pub(crate) consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
-    redistributor: Option<Box<Redistributor>>,
-    /// The number of termini whose links are attached or may resume.
-    pub(crate) sources: usize,
-    pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
-    /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
-    /// [`Queue::consumer_changed`].
-    available: BTreeMap<i8, BTreeSet<ConsumerKey>>,
-    /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
-    /// queue.
-    scanning: BTreeSet<ConsumerKey>,
-    /// Per priority level: no consumer has scanned past this id. `None` until a consumer scans.
-    scanned_max: Option<Box<[MessageId; 10]>>,
-    last_served: Option<ConsumerKey>,
-    entries: IdMap<MessageId, Entry>,
-    ready: Ready,
-    /// Scheduled messages, collected during replay.
-    scheduled_in_replay: Vec<MessageId>,
-    expiring: BTreeSet<(u64, MessageId)>,
-    scheduled: BTreeSet<(u64, MessageId)>,
-    /// All messages in memory.
-    pub held: Tally,
-    /// The messages with consumers or in open transactions.
-    pub delivering: Tally,
-    /// The scheduled messages.
-    pub waiting: Tally,
-    ready_bytes: u64,
+with_released_fields! {
+    /// A queue with its messages and consumers.
+    ///
+    /// *Invariants*: an id is in `ready` exactly if its entry is [`Place::Ready`], and in `scheduled` exactly if it is
+    /// [`Place::Scheduled`]; `held`, `delivering` and `waiting` agree with the entries; `ready_bytes` is the size of the
+    /// ready messages; every entry with an expiration is in `expiring`; every consumer that [`Consumer::can_receive`] is in
+    /// `available`.
+    #[derive(Debug)]
+    pub struct Queue {
+        released {
+            /// The queue's journal record.
+            record: QueueRecord,
+            /// The name of its address.
+            address: Arc<str>,
+            /// Whether the queue and its durable messages are in the journal.
+            durable: bool,
+            /// Whether the queue is deleted with its last consumer.
+            temporary: bool,
+            /// The connection with which the queue is deleted.
+            owner: Option<ConnectionId>,
+            /// Whether the queue comes from the configuration.
+            configured: bool,
+            /// The parsed options.
+            options: queue_options::QueueOptions,
+            /// Parsed filter; `None`: everything enters.
+            filter: Option<Selector>,
+            /// The filter cannot be parsed: nothing enters.
+            filter_broken: bool,
+            /// Since when it has had no consumer, ms since 1970; `None`: never had one, or has one now.
+            unused_since: Option<u64>,
+            /// The connection of the only consumer, if that consumer is no-local. Messages from that connection do not enter,
+            /// because they would never be consumed.
+            no_local_of: Option<ConnectionId>,
+            /// The client id of a no-local subscriber. Messages that this client publishes do not enter.
+            excludes: Option<Arc<str>>,
+            /// The message counters since the broker started.
+            counters: Counters,
+            /// The read position in the address's pages.
+            cursor: LazyCursor,
+            /// All messages in memory.
+            held: Tally,
+            /// The messages with consumers or in open transactions.
+            delivering: Tally,
+            /// The scheduled messages.
+            waiting: Tally,
+        }
+        /// The first message in the journal, if the queue became durable when it already had messages. No page begun before
+        /// it holds a later message.
+        logged_from: MessageId,
+        /// Whether management shows it as internal, until the broker stops.
+        internal: bool,
+        /// Whether only the broker puts messages on it: a store-and-forward queue, or a member's queue for notifications.
+        is_unroutable: bool,
+        /// Whether its messages are being handed to another node.
+        is_handed_over: bool,
+        /// Created by its first sample or listing.
+        message_counter: Option<Box<message_counter::MessageCounter>>,
+        /// When the queue's timer for scheduled messages fires, ms since 1970.
+        alarm: Option<u64>,
+        pauses: Pauses,
+        dispatch_delay: DispatchDelay,
+        /// The consumer that receives all messages.
+        exclusive: Option<ConsumerKey>,
+        groups: Option<Box<Groups>>,
+        values: Option<Box<LastValues>>,
+        /// The length that a ring queue may keep: its length when it was last trimmed.
+        ring_len: usize,
+        last_slow_check: Option<Box<LastCheck>>,
+        /// Boxed, because most queues have one and a node of the map has space for eleven.
+        consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
+        redistributor: Option<Box<Redistributor>>,
+        /// The number of termini whose links are attached or may resume.
+        sources: usize,
+        browsers: BTreeMap<ConsumerKey, Browser>,
+        /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
+        /// [`Queue::consumer_changed`].
+        available: BTreeMap<i8, BTreeSet<ConsumerKey>>,
+        /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
+        /// queue.
+        scanning: BTreeSet<ConsumerKey>,
+        /// Per priority level: no consumer has scanned past this id. `None` until a consumer scans.
+        scanned_max: Option<Box<[MessageId; 10]>>,
+        last_served: Option<ConsumerKey>,
+        entries: IdMap<MessageId, Entry>,
+        ready: Ready,
+        /// Scheduled messages, collected during replay.
+        scheduled_in_replay: Vec<MessageId>,
+        expiring: BTreeSet<(u64, MessageId)>,
+        scheduled: BTreeSet<(u64, MessageId)>,
+        ready_bytes: u64,
+    }
 }
 
 impl Queue {
@@ -308,80 +317,6 @@ impl Queue {
         }
     }
 
-    /// The queue's id.
-    pub fn id(&self) -> QueueId {
-        self.record.id
-    }
-
-    /// The queue's name.
-    pub fn name(&self) -> &Arc<str> {
-        &self.record.name
-    }
-
-    /// The id of its address.
-    pub fn address_id(&self) -> AddressId {
-        self.record.address
-    }
-
-    /// Its routing type.
-    pub fn routing(&self) -> RoutingType {
-        self.record.routing
-    }
-
-    /// Whether this message is in the journal for this queue.
-    pub fn logs(&self, message: &Message) -> bool {
-        self.durable && message.durable && message.id >= self.logged_from
-    }
-
-    /// Whether the journal tracks this queue's share of the page.
-    pub fn logs_page(&self, page: PageId) -> bool {
-        self.durable && page.0 >= self.logged_from.0
-    }
-
-    /// The number of messages in memory, in any state.
-    pub fn len(&self) -> usize {
-        self.entries.len()
-    }
-
-    /// Whether the queue has no message in memory.
-    pub fn is_empty(&self) -> bool {
-        self.entries.is_empty()
-    }
-
-    /// Messages ready for delivery.
-    pub fn ready_len(&self) -> usize {
-        self.ready.len()
-    }
-
-    /// The size of the ready messages, in bytes.
-    pub(crate) fn ready_bytes(&self) -> u64 {
-        self.ready_bytes
-    }
-
-    /// The size of the messages in memory, in bytes.
-    pub fn bytes(&self) -> u64 {
-        self.held.all.bytes
-    }
-
-    /// The entry of a message.
-    pub fn entry(&self, id: MessageId) -> Option<&Entry> {
-        self.entries.get(id)
-    }
-
-    pub(crate) fn entry_mut(&mut self, id: MessageId) -> Option<&mut Entry> {
-        self.entries.get_mut(id)
-    }
-
-    /// Every message on it, oldest first.
-    pub fn entries(&self) -> impl Iterator<Item = (MessageId, &Entry)> {
-        self.entries.iter()
-    }
-
-    /// [`Queue::entries`] as a list.
-    pub fn sorted(&self) -> Vec<(MessageId, &Entry)> {
-        self.entries().collect()
-    }
-
     /// Adds a message in the held state. Returns `false` if it was present: then only its delivery count and scheduled
     /// time are replaced.
     pub(crate) fn put(&mut self, message: Arc<Message>, attempts: u32, scheduled: u64) -> bool {
@@ -496,5 +431,16 @@ impl Queue {
             Place::Delivering => self.delivering.subtract(message),
             Place::Held | Place::Ahead => {}
         }
+    }
+
+    /// Sets its timer to the next scheduled message. Returns the former and the new time, if they differ.
+    pub(crate) fn update_alarm(&mut self) -> Option<(Option<u64>, Option<u64>)> {
+        let next = self.next_scheduled();
+        (next != self.alarm).then(|| (std::mem::replace(&mut self.alarm, next), next))
+    }
+
+    /// Cancels its timer, and returns the time that it was set to.
+    pub(crate) fn cancel_alarm(&mut self) -> Option<u64> {
+        self.alarm.take()
     }
 }

@@ -110,19 +110,6 @@ impl PageCursor {
         let mut behind = self.behind.iter();
         behind.find(|(_, at)| **at <= wall).map(|(page, _)| *page)
     }
-
-    /// Lets the expiry scan examine a page again, because it may have changed since the last scan.
-    pub(crate) fn rescan_for_expiry(&mut self, page: PageId) {
-        if self.behind.get(&page) == Some(&u64::MAX) {
-            self.behind.remove(&page);
-        }
-    }
-
-    /// Records that a page holds a message that is due at `at`.
-    pub(crate) fn leave_behind(&mut self, page: PageId, at: u64) {
-        let earliest = self.behind.entry(page).or_insert(at);
-        *earliest = at.min(*earliest);
-    }
 }
 
 impl Queue {
@@ -175,7 +162,7 @@ impl Queue {
     }
 
     /// Moves the searching consumers at `from` to `to`. A consumer that was opened during the read is not at `from`.
-    pub(crate) fn searched(&mut self, from: Place, to: Place, window: Window) {
+    pub(super) fn searched(&mut self, from: Place, to: Place, window: Window) {
         self.move_searches(|searched| searched == from, to, window);
     }
 

@@ -31,4 +31,29 @@ impl Queue {
             false => self.record.paused || self.pauses != Pauses::default(),
         }
     }
+
+    /// Suspends dispatch until [`Queue::end_pause`] or a restart.
+    pub(crate) fn pause(&mut self) {
+        self.pauses.queue = true;
+    }
+
+    /// Undoes [`Queue::pause`].
+    pub(crate) fn end_pause(&mut self) {
+        self.pauses.queue = false;
+    }
+
+    /// Records whether its address is paused.
+    pub(crate) fn follow_address_pause(&mut self, is_paused: bool) {
+        self.pauses.address = is_paused;
+    }
+
+    /// Suspends dispatch while a job returns messages, so that they keep their order.
+    pub(crate) fn begin_returning(&mut self) {
+        self.pauses.returning += 1;
+    }
+
+    /// Undoes [`Queue::begin_returning`].
+    pub(crate) fn end_returning(&mut self) {
+        self.pauses.returning -= 1;
+    }
 }

@@ -8,7 +8,7 @@ use crate::storage::record::PagePlace;
 
 impl Queue {
     /// Messages with consumers or in open transactions, and their places in pages.
-    pub(crate) fn delivering(&self) -> Vec<(MessageId, Option<PagePlace>)> {
+    pub(crate) fn delivering_places(&self) -> Vec<(MessageId, Option<PagePlace>)> {
         let all = self.entries.iter();
         let delivering = all.filter(|(_, entry)| entry.place == Place::Delivering);
         let count = usize::try_from(self.delivering.all.messages).unwrap_or(usize::MAX);
@@ -33,5 +33,17 @@ impl Queue {
         let old = self.entries.iter().take_while(|(id, _)| *id <= up_to);
         let rest = old.filter(|(_, entry)| idle(entry));
         rest.map(|(id, _)| id).take(limit).collect()
+    }
+
+    /// Suspends dispatch for a purge of `count` messages, which include the paged ones.
+    pub(crate) fn begin_purge(&mut self, count: u64) {
+        self.pauses.purge = true;
+        // Messages in memory are counted as they are removed; these leave with their pages.
+        self.counters.killed += count.saturating_sub(self.len() as u64);
+    }
+
+    /// Resumes dispatch after a purge.
+    pub(crate) fn end_purge(&mut self) {
+        self.pauses.purge = false;
     }
 }

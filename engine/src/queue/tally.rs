@@ -3,6 +3,7 @@
 
 use hind_model::message::Message;
 
+use super::Queue;
 use crate::address::ledger::Ledger;
 
 /// Why a message leaves a queue for good: Artemis counts each apart (`MessagesAcknowledged`, `MessagesExpired`,
@@ -87,13 +88,39 @@ pub struct Counters {
 }
 
 impl Counters {
-    /// Counts a message that leaves the queue.
-    pub(crate) fn count(&mut self, why: Departure) {
+    fn of(&mut self, why: Departure) -> &mut u64 {
         match why {
-            Departure::Acknowledged => self.acknowledged += 1,
-            Departure::Expired => self.expired += 1,
-            Departure::Killed => self.killed += 1,
-            Departure::Replaced => self.replaced += 1,
+            Departure::Acknowledged => &mut self.acknowledged,
+            Departure::Expired => &mut self.expired,
+            Departure::Killed => &mut self.killed,
+            Departure::Replaced => &mut self.replaced,
         }
+    }
+}
+
+impl Queue {
+    /// Counts a message that was added to a page for this queue.
+    pub(crate) fn count_paged(&mut self) {
+        self.counters.added += 1;
+    }
+
+    /// Takes back the count of a message that was just put on the queue, and had been counted when it was routed.
+    pub(crate) fn uncount_added(&mut self) {
+        self.counters.added = self.counters.added.saturating_sub(1);
+    }
+
+    /// Counts messages that leave the queue.
+    pub(crate) fn count_departures(&mut self, why: Departure, count: u64) {
+        *self.counters.of(why) += count;
+    }
+
+    /// Sets the count of added messages to zero.
+    pub(crate) fn reset_added(&mut self) {
+        self.counters.added = 0;
+    }
+
+    /// Sets the count of messages that left for this reason to zero.
+    pub(crate) fn reset_departures(&mut self, why: Departure) {
+        *self.counters.of(why) = 0;
     }
 }

@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::gate::Held;
 use crate::queue::Queue;
 use crate::queue::dispatch::Guarded;
+use crate::state::State;
 use crate::storage::record::{Flight, Record};
 use crate::turn::{Turn, Unit};
 
@@ -79,19 +80,22 @@ pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut 
 /// Redelivers the messages of a shared subscription that are reserved for this consumer's client, which may already have
 /// received them.
 pub(crate) fn deliver_reserved(
-    cx: &mut Context,
+    state: &mut State,
     key: ConsumerKey,
     queue_id: QueueId,
     turn: &mut Turn<'_>,
 ) {
-    let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+    let Some(queue) = state.queues.get_mut(queue_id) else {
         return;
     };
-    if !queue.is_shared_subscription() || cx.state.client_sessions.away.is_empty() {
+    if !queue.is_shared_subscription() || state.client_sessions.away.is_empty() {
         return;
     }
-    let of = queue.consumers.get(&key).and_then(|one| one.client_session);
-    let Some(session) = of.and_then(|id| cx.state.client_sessions.get_mut(id)) else {
+    let of = queue
+        .consumers()
+        .get(&key)
+        .and_then(|one| one.client_session);
+    let Some(session) = of.and_then(|id| state.client_sessions.get_mut(id)) else {
         return;
     };
     let mut again = Vec::new();
@@ -102,7 +106,7 @@ pub(crate) fn deliver_reserved(
     }
     again.sort_unstable_by_key(|(_, flight)| flight.message);
     for (packet, flight) in again {
-        if !send_again(cx, key, packet, flight, turn) {
+        if !send_again(state, key, packet, flight, turn) {
             return;
         }
     }
@@ -111,17 +115,17 @@ pub(crate) fn deliver_reserved(
 /// Redelivers a reserved message under its packet id, if it is in memory and not in delivery. Returns `false` if the client
 /// has reached its Receive Maximum.
 fn send_again(
-    cx: &mut Context,
+    state: &mut State,
     key: ConsumerKey,
     id: PacketId,
     flight: Flight,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let queue = cx.state.queues.get(flight.queue);
+    let queue = state.queues.get(flight.queue);
     let Some(entry) = queue.and_then(|queue| queue.entry(flight.message)) else {
         return true;
     };
-    let sessions = &mut cx.state.client_sessions;
+    let sessions = &mut state.client_sessions;
     let Some(owner) = sessions.owner_of(flight.queue, flight.message) else {
         return true;
     };
@@ -136,7 +140,7 @@ fn send_again(
     sessions.away.remove(&(flight.queue, flight.message));
     let message = entry.message.clone();
     let attempts = entry.attempts;
-    if let Some(queue) = cx.state.queues.get_mut(flight.queue) {
+    if let Some(queue) = state.queues.get_mut(flight.queue) {
         queue.unreserve(flight.message);
     }
     let delivery = Delivery {
@@ -157,12 +161,12 @@ fn send_again(
 /// Reserves a depaged message for the client that may already have received it, and redelivers it if that client is
 /// connected. Returns whether it was reserved.
 pub(crate) fn reserve_again(
-    cx: &mut Context,
+    state: &mut State,
     queue_id: QueueId,
     message: MessageId,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let sessions = &cx.state.client_sessions;
+    let sessions = &state.client_sessions;
     let Some((session, packet)) = sessions.sent_before(queue_id, message) else {
         return false;
     };
@@ -170,19 +174,19 @@ pub(crate) fn reserve_again(
         return false;
     };
     let connection = session.connection;
-    let queue = cx.state.queues.get_mut(queue_id);
+    let queue = state.queues.get_mut(queue_id);
     let Some(queue) = queue.filter(|queue| is_reserved(queue, flight)) else {
         return false;
     };
     queue.reserve(message);
     let consumer = connection.and_then(|connection| queue.active_of(connection));
     if let Some(consumer) = consumer {
-        send_again(cx, consumer, packet, flight, turn);
+        send_again(state, consumer, packet, flight, turn);
     }
     true
 }
 
 /// Whether only this session's client may receive the message: QoS 2 on a shared subscription.
 pub(crate) fn is_reserved(queue: &Queue, flight: Flight) -> bool {
-    flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription() && !queue.is_handed_over
+    flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription() && !queue.is_handed_over()
 }

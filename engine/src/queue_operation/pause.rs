@@ -10,7 +10,7 @@ use crate::turn::Turn;
 /// Stops delivery from a queue until [`resume_queue`]. With `persist`, the pause survives a restart.
 pub(crate) fn pause_queue(cx: &mut Context, id: QueueId, persist: bool, turn: &mut Turn<'_>) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
-        queue.pauses.queue = true;
+        queue.pause();
     }
     if persist {
         record_pause_of_queue(cx, id, true, turn);
@@ -20,7 +20,7 @@ pub(crate) fn pause_queue(cx: &mut Context, id: QueueId, persist: bool, turn: &m
 /// Resumes delivery from a queue, unless its address is paused too.
 pub(crate) fn resume_queue(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
-        queue.pauses.queue = false;
+        queue.end_pause();
     }
     record_pause_of_queue(cx, id, false, turn);
     cx.mark_dirty(id);
@@ -28,9 +28,9 @@ pub(crate) fn resume_queue(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
 
 fn record_pause_of_queue(cx: &mut Context, id: QueueId, paused: bool, turn: &mut Turn<'_>) {
     let queue = cx.state.queues.get(id);
-    let changes = queue.filter(|queue| queue.durable && queue.record.paused != paused);
+    let changes = queue.filter(|queue| queue.is_durable() && queue.record().paused != paused);
     if let Some(queue) = changes {
-        let mut record = queue.record.clone();
+        let mut record = queue.record().clone();
         record.paused = paused;
         cx.commit(None, &[Record::Queue(record)], true, turn);
     }

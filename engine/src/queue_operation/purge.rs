@@ -40,10 +40,8 @@ impl Purges {
         let Some(queue) = cx.state.queues.get_mut(id) else {
             return 0;
         };
-        queue.pauses.purge = true;
-        // Messages in memory are counted as they are removed; these leave with their pages.
-        queue.counters.killed += count.saturating_sub(queue.len() as u64);
-        let delivering = queue.delivering();
+        queue.begin_purge(count);
+        let delivering = queue.delivering_places();
         let places = delivering.iter().filter_map(|(_, place)| *place).collect();
         purge_pages(cx, id, PageId(u64::MAX), &places, turn);
         self.up_to.insert(id, last);
@@ -64,7 +62,7 @@ impl Purges {
             };
             let portion = queue.to_purge(up_to, left);
             if portion.is_empty() {
-                queue.pauses.purge = false;
+                queue.end_purge();
                 left -= 1;
                 cx.spend(1);
                 cx.mark_dirty(id);
@@ -86,7 +84,8 @@ pub(crate) fn purge_returned(
     turn: &mut Turn<'_>,
 ) {
     let queue = cx.state.queues.get(id);
-    if queue.is_some_and(|queue| queue.options.purge_on_no_consumers && queue.has_no_consumers()) {
+    if queue.is_some_and(|queue| queue.options().purge_on_no_consumers && queue.has_no_consumers())
+    {
         remove_messages(cx, None, id, messages, Departure::Killed, false, turn);
     }
 }
@@ -137,7 +136,7 @@ fn purge_part_of_page(
     let mut unit = Unit::new();
     for place in places {
         // If the message is also in memory, the purge of the queue removes that entry.
-        remove_paged(cx, id, place, MessageId(0), &mut unit, turn);
+        remove_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
     }
     cx.commit(None, &unit, false, turn);
 }

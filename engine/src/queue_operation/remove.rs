@@ -5,6 +5,7 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 
 use crate::context::Context;
 use crate::queue::tally::Departure;
+use crate::state::State;
 use crate::storage::record::{PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
@@ -46,14 +47,14 @@ pub(crate) fn remove_message(
     };
     let logs = queue.logs(&entry.message);
     let paged = entry.paged;
-    queue.counters.count(why);
+    queue.count_departures(why, 1);
     if let Some((session, packet)) = cx.state.client_sessions.recall(queue_id, message) {
         unit.push(Record::PacketCompleted { session, packet });
     }
     if let Some(place) = paged {
         // This frees capacity for depaging.
         cx.to_depage.insert(queue_id);
-        remove_paged(cx, queue_id, place, message, unit, turn);
+        remove_paged(&mut cx.state, queue_id, place, message, unit, turn);
     } else if logs {
         unit.push(Record::Acknowledge {
             queue: queue_id,
@@ -66,16 +67,16 @@ pub(crate) fn remove_message(
 
 /// Removes a paged message from a queue: with a record in `unit` if it is durable, or else at once.
 pub(crate) fn remove_paged(
-    cx: &mut Context,
+    state: &mut State,
     queue: QueueId,
     place: PagePlace,
     message: MessageId,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    let of = cx.state.queues.get(queue);
+    let of = state.queues.get(queue);
     let logs = of.is_some_and(|queue| queue.logs_page(place.page));
-    let page = cx.state.pages.get(place.page);
+    let page = state.pages.get(place.page);
     if logs && page.is_some_and(|page| page.is_durable(place.index)) {
         unit.push(Record::PageAcknowledge {
             queue,
@@ -84,6 +85,6 @@ pub(crate) fn remove_paged(
         });
     } else {
         let live = turn.storage.live();
-        cx.state.acknowledge_paged(queue, place, message, live);
+        state.acknowledge_paged(queue, place, message, live);
     }
 }

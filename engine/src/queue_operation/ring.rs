@@ -7,6 +7,8 @@ use hind_model::id::{AddressId, PageId, QueueId};
 
 use super::purge::purge_pages;
 use crate::context::Context;
+use crate::queue::tally::Departure;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// After a page was closed, purges from each ring queue the older pages whose messages newer ones have displaced. This
@@ -19,8 +21,8 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
         let Some(queue) = cx.state.queues.get(id) else {
             continue;
         };
-        if let Some(size) = queue.options.ring_size
-            && let Some(before) = first_needed(cx, address, id, size)
+        if let Some(size) = queue.options().ring_size
+            && let Some(before) = first_needed(&cx.state, address, id, size)
         {
             // The queue itself displaces the messages that are already depaged.
             let read = queue.entries();
@@ -29,15 +31,15 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
             purge_pages(cx, id, before, &kept, turn);
             let replaced = count.saturating_sub(cx.state.message_count(id));
             if let Some(queue) = cx.state.queues.get_mut(id) {
-                queue.counters.replaced += replaced;
+                queue.count_departures(Departure::Replaced, replaced);
             }
         }
     }
 }
 
 /// The first page without which fewer than `size` messages would be left.
-fn first_needed(cx: &Context, address: AddressId, queue: QueueId, size: u64) -> Option<PageId> {
-    let pages = cx.state.pages.after(address, PageId(0));
+fn first_needed(state: &State, address: AddressId, queue: QueueId, size: u64) -> Option<PageId> {
+    let pages = state.pages.after(address, PageId(0));
     let pages: Vec<(PageId, u32)> = pages.map(|(id, page)| (id, page.left(queue))).collect();
     let mut left = 0;
     for (id, of_page) in pages.into_iter().rev() {

@@ -34,11 +34,11 @@ pub(crate) fn update_queue(
 ) -> Result<(), Refusal> {
     let queue = cx.state.queues.get(id);
     let queue = queue.ok_or_else(|| Refusal::QueueMissing(id.to_string().into()))?;
-    let mut record = queue.record.clone();
+    let mut record = queue.record().clone();
     if let Some(routing) = update.routing {
         let address = cx.state.addresses.get(record.address);
         if !address.is_some_and(|address| address.has(routing)) {
-            return Err(Refusal::RoutingTypeMismatch(queue.address.clone()));
+            return Err(Refusal::RoutingTypeMismatch(queue.address_name().clone()));
         }
         record.routing = routing;
     }
@@ -46,15 +46,15 @@ pub(crate) fn update_queue(
         Selector::parse(&filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         record.filter = filter;
     }
-    let options = update.options.over(queue.options.clone());
-    let too_many = |max: u32| queue.consumers.len() > max as usize;
+    let options = update.options.over(queue.options().clone());
+    let too_many = |max: u32| queue.consumers().len() > max as usize;
     if options.max_consumers.is_some_and(too_many) {
         return Err(Refusal::MaxConsumers(queue.name().clone()));
     }
     record.options = options.to_record();
     record.user = update.user.unwrap_or(record.user);
-    let durable = queue.durable;
-    if record == queue.record {
+    let durable = queue.is_durable();
+    if record == *queue.record() {
         return Ok(());
     }
     match durable {

@@ -7,6 +7,7 @@ use super::Router;
 use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
 use crate::queue::Queue;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// The position of a scan: first through all queues, then through all addresses.
@@ -22,21 +23,7 @@ impl Default for ScanPosition {
     }
 }
 
-impl Router {
-    /// Advances a scan by one queue or address. `None` at its end.
-    pub(super) fn next_binding(&mut self, position: ScanPosition) -> Option<ScanPosition> {
-        self.cx.spend(1);
-        let state = &self.cx.state;
-        let address = |after| state.addresses.next_after(after).map(|it| it.record.id);
-        match position {
-            ScanPosition::AfterQueue(after) => match state.queues.next_after(after) {
-                Some(queue) => Some(ScanPosition::AfterQueue(queue.id())),
-                None => address(AddressId(0)).map(ScanPosition::AfterAddress),
-            },
-            ScanPosition::AfterAddress(after) => address(after).map(ScanPosition::AfterAddress),
-        }
-    }
-
+impl Router<'_> {
     /// Deletes the unused queues and addresses whose auto-delete settings allow it. Returns where to continue if the work
     /// budget ended first.
     pub(crate) fn delete_unused(
@@ -46,18 +33,18 @@ impl Router {
     ) -> Option<ScanPosition> {
         let wall = turn.now.wall;
         while !self.cx.is_exhausted() {
-            position = self.next_binding(position)?;
+            position = next_binding(&mut self.cx.state, position)?;
             match position {
                 ScanPosition::AfterQueue(id) => {
                     let queue = self.cx.state.queues.get(id);
-                    if queue.is_some_and(|queue| self.queue_is_unused(queue, wall)) {
+                    if queue.is_some_and(|queue| queue_is_unused(&self.cx.state, queue, wall)) {
                         self.delete_queue(None, id, turn);
                     }
                 }
                 ScanPosition::AfterAddress(id) => {
                     let address = self.cx.state.addresses.get(id);
                     let unused = address.filter(|address| address_is_unused(address, wall));
-                    if unused.is_some_and(|it| !has_remote_queues(&self.cluster, &it.record.name)) {
+                    if unused.is_some_and(|it| !has_remote_queues(self.cluster, &it.record.name)) {
                         self.delete_address(None, id, turn);
                     }
                 }
@@ -65,44 +52,51 @@ impl Router {
         }
         Some(position)
     }
+}
 
-    fn queue_is_unused(&self, queue: &Queue, wall: u64) -> bool {
-        let lasts = !queue.temporary && queue.owner.is_none();
-        let Some(address) = self
-            .cx
-            .state
-            .addresses
-            .get(queue.address_id())
-            .filter(|_| lasts)
-        else {
-            return false;
-        };
-        let settings = &address.settings;
-        let own = &queue.options;
-        let count = own.auto_delete_message_count;
-        let few = count
-            .or(settings.auto_delete_queues_message_count)
-            .is_none_or(|count| self.cx.state.message_count(queue.id()) <= count);
-        let since = queue
-            .unused_since
-            .or(settings.auto_delete_queues_skip_usage_check.then_some(0));
-        let delay = own
-            .auto_delete_delay
-            .unwrap_or(settings.auto_delete_queues_delay);
-        let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-        let wanted = own.auto_delete.unwrap_or(if queue.record.auto_created {
-            settings.auto_delete_queues
-        } else {
-            settings.auto_delete_created_queues
-        });
-        wanted
-            && !queue.configured
-            && queue.has_no_consumers()
-            // A browser counts as a use.
-            && queue.browsers.is_empty()
-            && few
-            && since.is_some_and(|since| since.saturating_add(delay) <= wall)
+/// Advances a scan by one queue or address. `None` at its end.
+pub(super) fn next_binding(state: &mut State, position: ScanPosition) -> Option<ScanPosition> {
+    state.work.spend(1);
+    let address = |after| state.addresses.next_after(after).map(|it| it.record.id);
+    match position {
+        ScanPosition::AfterQueue(after) => match state.queues.next_after(after) {
+            Some(queue) => Some(ScanPosition::AfterQueue(queue.id())),
+            None => address(AddressId(0)).map(ScanPosition::AfterAddress),
+        },
+        ScanPosition::AfterAddress(after) => address(after).map(ScanPosition::AfterAddress),
     }
+}
+
+fn queue_is_unused(state: &State, queue: &Queue, wall: u64) -> bool {
+    let lasts = !queue.is_temporary() && queue.owner().is_none();
+    let Some(address) = state.addresses.get(queue.address_id()).filter(|_| lasts) else {
+        return false;
+    };
+    let settings = &address.settings;
+    let own = queue.options();
+    let count = own.auto_delete_message_count;
+    let few = count
+        .or(settings.auto_delete_queues_message_count)
+        .is_none_or(|count| state.message_count(queue.id()) <= count);
+    let since = queue
+        .unused_since()
+        .or(settings.auto_delete_queues_skip_usage_check.then_some(0));
+    let delay = own
+        .auto_delete_delay
+        .unwrap_or(settings.auto_delete_queues_delay);
+    let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
+    let wanted = own.auto_delete.unwrap_or(if queue.record().auto_created {
+        settings.auto_delete_queues
+    } else {
+        settings.auto_delete_created_queues
+    });
+    wanted
+        && !queue.is_configured()
+        && queue.has_no_consumers()
+        // A browser counts as a use.
+        && queue.browsers().is_empty()
+        && few
+        && since.is_some_and(|since| since.saturating_add(delay) <= wall)
 }
 
 fn address_is_unused(address: &Address, wall: u64) -> bool {

@@ -11,14 +11,12 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
-use super::cluster::grouping_handler::note_deleted_local_queue;
-use super::cluster::members::forget_member_of;
-use super::cluster::outbound::{announce_queue, announce_removal, announcement_of};
-use super::cluster::redistribute::note_local_change;
-use super::cluster::remote_address::{adopt_address, remote_temporary};
+use super::cluster::remote_address::remote_temporary;
+use super::delete_address::AddressDeletions;
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
-use crate::routing::advisory;
+use crate::context::Context;
+use crate::retained::RESERVED;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::Turn;
@@ -26,9 +24,6 @@ use crate::turn::Turn;
 /// The maximum length of an address or queue name, in bytes: an MQTT client id of maximum length, a separator, and a topic
 /// of maximum length with every character escaped.
 const NAME_MAX: usize = 65_535 + 1 + 2 * 65_535;
-/// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
-/// would mistake a client's messages there for its own.
-pub(super) const RESERVED: &str = "$sys.mqtt.";
 
 /// The definition of a queue to create.
 #[derive(Debug)]
@@ -43,19 +38,7 @@ pub(crate) struct NewQueue {
     pub auto_created: bool,
 }
 
-impl Router {
-    /// Checks that an address or queue of this name may be created.
-    ///
-    /// # Errors
-    /// The name is invalid, or the existing addresses and queues have reached their memory limit.
-    pub(crate) fn check_new_binding(&self, name: &str) -> Result<(), Refusal> {
-        let weight = self.cx.state.queues.weight() + self.cx.state.addresses.weight();
-        if weight >= self.cx.settings.limits.binding_bytes {
-            return Err(Refusal::LimitReached("addresses and queues"));
-        }
-        check_name(name)
-    }
-
+impl Router<'_> {
     /// Like [`Self::address_for_use`], and also auto-creates the queue of an anycast address that has none.
     pub(super) fn address_for_send(
         &mut self,
@@ -65,7 +48,7 @@ impl Router {
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Result<AddressId, Refusal> {
-        adopt_address(self, name, turn);
+        self.cluster.adopt_address(self.cx, name, turn);
         let (id, routing) = self.address_for_use(from, session, name, routing, turn)?;
         let has_queue = |id: &QueueId| {
             let queue = self.cx.state.queues.get(*id);
@@ -77,7 +60,7 @@ impl Router {
         if lacks_queue
             && address.settings.auto_create_queues
             && self.cx.state.queues.named(name).is_none()
-            && remote_temporary(&self.cluster, name).is_none()
+            && remote_temporary(self.cluster, name).is_none()
         {
             self.auto_create_queue(from, session, name.clone(), (id, routing), "", turn)?;
         }
@@ -115,7 +98,7 @@ impl Router {
                 wanted,
             ));
         }
-        self.check_new_binding(name)?;
+        check_new_binding(self.cx, name)?;
         let settings = State::merged_settings_of(&self.cx.settings, name);
         if !settings.auto_create_addresses {
             return Err(Refusal::AddressMissing(name.clone()));
@@ -162,7 +145,9 @@ impl Router {
             self.cx.commit(from, &unit, true, turn);
         }
         if !existing.as_ref().is_some_and(|before| before.multicast) {
-            advisory::advise_of_address(self, from, &record, false, turn);
+            self.own
+                .advisories
+                .advise_of_address(self.cx, self.pages, from, &record, false, turn);
         }
         if existing.is_none() {
             report_address(self, &record, true, turn);
@@ -185,7 +170,7 @@ impl Router {
         let (address, queue) = split_fqqn(fqqn);
         let queue = queue.unwrap_or(address);
         if let Some(existing) = self.cx.state.queues.named(queue) {
-            if *existing.address != *address {
+            if **existing.address_name() != *address {
                 return Err(Refusal::QueueMissing(fqqn.into()));
             }
             return Ok(existing.id());
@@ -236,7 +221,7 @@ impl Router {
         filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        self.check_new_binding(&name)?;
+        check_new_binding(self.cx, &name)?;
         let Some(of) = self.cx.state.addresses.get(address) else {
             return Err(Refusal::AddressMissing(name));
         };
@@ -244,7 +229,7 @@ impl Router {
         let permission = Permission::CreateDurableQueue;
         self.cx
             .authorize_queue(from, session, permission, &address_name, &name)?;
-        self.check_queue_limit(from, session)?;
+        check_queue_limit(self.cx, from, session)?;
         let options = QueueOptionsOverrides::default().resolve(&settings);
         let user = self.cx.user_of(from, session);
         let filter = filter.into();
@@ -259,28 +244,6 @@ impl Router {
             auto_created: true,
         };
         Ok(self.create_queue(Some(from), new, turn))
-    }
-
-    /// Checks that the session's user may create another queue (manual, chapter Resource Limits).
-    ///
-    /// # Errors
-    /// The user has reached `max-queues`.
-    pub(crate) fn check_queue_limit(
-        &self,
-        from: ConnectionId,
-        session: SessionId,
-    ) -> Result<(), Refusal> {
-        if self.cx.settings.max_queues.is_empty() {
-            return Ok(());
-        }
-        let user = self.cx.user_of(from, session);
-        let Some(allowed) = self.cx.settings.max_queues.get(&user).copied() else {
-            return Ok(());
-        };
-        match self.cx.state.queues.count_of(&user) < allowed as usize {
-            true => Ok(()),
-            false => Err(Refusal::QueueLimit { user, allowed }),
-        }
     }
 
     /// Creates a queue. A non-durable one is not journalled.
@@ -310,9 +273,12 @@ impl Router {
         self.start_retroactive_copy(id, turn);
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
-        announce_queue(self, id, BINDING_ADDED, turn);
-        note_local_change(self, id, false);
-        advisory::advise_of_queue(self, from, id, false, turn);
+        self.cluster
+            .announce_queue(self.cx, self.pages, id, BINDING_ADDED, turn);
+        self.cluster.note_local_change(id, false);
+        self.own
+            .advisories
+            .advise_of_queue(self.cx, self.pages, from, id, false, turn);
         id
     }
 
@@ -326,16 +292,21 @@ impl Router {
         let Some(queue) = self.cx.state.queues.get(id) else {
             return;
         };
-        let (durable, address, owner) = (queue.durable, queue.address_id(), queue.owner);
+        let (durable, address, owner) = (queue.is_durable(), queue.address_id(), queue.owner());
         let refusal = Refusal::QueueMissing(queue.name().clone());
-        let keys = queue.consumers.keys().chain(queue.browsers.keys());
+        let keys = queue.consumers().keys().chain(queue.browsers().keys());
         for (client, consumer) in keys.copied().collect::<Vec<_>>() {
             if let Some(state) = self.cx.clients.get_mut(client) {
                 state.consumers.remove(&consumer);
             }
             let event = Event::Detached(consumer, refusal.clone());
             turn.events.push((client, event));
-            advisory::advise_of_closed_consumer(self, (client, consumer), turn);
+            self.own.advisories.advise_of_closed_consumer(
+                self.cx,
+                self.pages,
+                (client, consumer),
+                turn,
+            );
         }
         self.cx.clear_alarm(id);
         let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
@@ -345,17 +316,20 @@ impl Router {
             .for_each(drop);
         self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
-        advisory::advise_of_queue(self, from, id, true, turn);
-        let announced = announcement_of(self, id);
-        note_deleted_local_queue(self, id);
+        self.own
+            .advisories
+            .advise_of_queue(self.cx, self.pages, from, id, true, turn);
+        let announced = self.cluster.announcement_of(self.cx, id);
+        self.cluster.note_deleted_local_queue(self.cx, id);
         if durable {
             self.cx
                 .commit(from, &[Record::QueueRemoved(id)], true, turn);
         } else {
             self.cx.state.remove_queue(id, turn.storage.live());
         }
-        announce_removal(self, id, announced, turn);
-        forget_member_of(self, id);
+        self.cluster
+            .announce_removal(self.cx, self.pages, id, announced, turn);
+        self.cluster.forget_member_of(id);
         if let Some(address) = self.cx.state.addresses.get_mut(address)
             && address.queues.is_empty()
         {
@@ -377,8 +351,8 @@ impl Router {
     ) -> Result<(), Refusal> {
         let queue = self.cx.state.queues.named(name);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
-        let (id, address, durable) = (queue.id(), queue.address.clone(), queue.durable);
-        if !queue.consumers.is_empty() {
+        let (id, address, durable) = (queue.id(), queue.address_name().clone(), queue.is_durable());
+        if !queue.consumers().is_empty() {
             return Err(Refusal::QueueInUse(name.clone()));
         }
         let permission = if durable {
@@ -406,13 +380,16 @@ impl Router {
         if let Some(record) = record {
             self.undeploy_retroactive(&record.name, turn);
             report_address(self, &record, false, turn);
-            advisory::advise_of_address(self, from, &record, true, turn);
+            self.own
+                .advisories
+                .advise_of_address(self.cx, self.pages, from, &record, true, turn);
         }
     }
 
     /// Deletes an address and its queues on a client's request.
     pub(super) fn delete_address_of(
         &mut self,
+        deletions: &mut AddressDeletions,
         from: ConnectionId,
         session: SessionId,
         name: &Arc<str>,
@@ -423,8 +400,42 @@ impl Router {
         let address = self.cx.state.addresses.named(name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let id = address.record.id;
-        self.delete_address_and_queues(from, id, turn);
+        deletions.delete_address_and_queues(self, from, id, turn);
         Ok(())
+    }
+}
+
+/// Checks that an address or queue of this name may be created.
+///
+/// # Errors
+/// The name is invalid, or the existing addresses and queues have reached their memory limit.
+pub(crate) fn check_new_binding(cx: &Context, name: &str) -> Result<(), Refusal> {
+    let weight = cx.state.queues.weight() + cx.state.addresses.weight();
+    if weight >= cx.settings.limits.binding_bytes {
+        return Err(Refusal::LimitReached("addresses and queues"));
+    }
+    check_name(name)
+}
+
+/// Checks that the session's user may create another queue (manual, chapter Resource Limits).
+///
+/// # Errors
+/// The user has reached `max-queues`.
+pub(crate) fn check_queue_limit(
+    cx: &Context,
+    from: ConnectionId,
+    session: SessionId,
+) -> Result<(), Refusal> {
+    if cx.settings.max_queues.is_empty() {
+        return Ok(());
+    }
+    let user = cx.user_of(from, session);
+    let Some(allowed) = cx.settings.max_queues.get(&user).copied() else {
+        return Ok(());
+    };
+    match cx.state.queues.count_of(&user) < allowed as usize {
+        true => Ok(()),
+        false => Err(Refusal::QueueLimit { user, allowed }),
     }
 }
 

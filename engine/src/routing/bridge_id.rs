@@ -50,7 +50,7 @@ pub(super) fn remember(
             cache
         }
     };
-    let caches = &cx.state.duplicates;
+    let caches = cx.state.duplicates();
     if caches.contains(&cache, id) {
         return Ok(None);
     }

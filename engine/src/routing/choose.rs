@@ -8,11 +8,15 @@ use smallvec::SmallVec;
 
 use super::cluster::remote_address::reaches_remote_queues;
 use super::fan_out::Matches;
-use super::{Chosen, Router, Target};
+use super::{Router, Target};
 use crate::address::full_policy::Admission;
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::address_full::{admission_of, drops};
+use crate::paging::PageStore;
 use crate::queue::Queue;
+use crate::routed::Chosen;
+use crate::state::State;
 
 /// Whether a queue of the message's address, or of a wildcard address that matches it, takes the message.
 #[inline]
@@ -24,14 +28,14 @@ pub(super) fn takes(
     from: Option<ConnectionId>,
 ) -> bool {
     let other_type = routing.is_some_and(|routing| routing != queue.routing());
-    let unwanted = from.is_some() && queue.no_local_of == from;
+    let unwanted = from.is_some() && queue.no_local_of() == from;
     let publisher = || cx.clients.get(from?)?.client_id();
     !other_type && !unwanted && !queue.is_excluded(message) && queue.accepts(message, publisher)
 }
 
-impl Router {
+impl Router<'_> {
     /// The queues for a message. A wildcard address counts as an address of its own, so its anycast queues get a copy.
-    /// With `overflows` (see [`Self::overflows`]), the queues of full addresses are left out.
+    /// With `overflows` (see [`overflows`]), the queues of full addresses are left out.
     pub(super) fn choose(
         &mut self,
         message: &Message,
@@ -62,8 +66,8 @@ impl Router {
         }
         let mut anycast: SmallVec<[(AddressId, QueueId); 4]> = SmallVec::new();
         for queue in reach.iter().filter_map(|id| self.cx.state.queues.get(*id)) {
-            if overflows && !self.has_capacity(queue.address_id())
-                || !takes(&self.cx, queue, message, routing, from)
+            if overflows && !has_capacity(self.cx, self.pages, queue.address_id())
+                || !takes(self.cx, queue, message, routing, from)
             {
                 continue;
             }
@@ -74,58 +78,62 @@ impl Router {
         }
         // The queues of one address are adjacent in `reach`.
         for candidates in anycast.chunk_by(|a, b| a.0 == b.0) {
-            let next = self.next_anycast(candidates, message, from);
+            let next = next_anycast(&mut self.cx.state, candidates, message, from);
             if let Some(queue) = next.and_then(|id| self.cx.state.queues.get(id)) {
                 chosen.add(queue, message);
             }
         }
         chosen
     }
+}
 
-    /// Picks among the anycast queues of one address, round-robin. As in Artemis, queues without a consumer for the message
-    /// are skipped if another queue has one.
-    fn next_anycast(
-        &mut self,
-        candidates: &[(AddressId, QueueId)],
-        message: &Message,
-        from: Option<ConnectionId>,
-    ) -> Option<QueueId> {
-        if let [(_, only)] = candidates {
-            return Some(*only);
-        }
-        let address = self.cx.state.addresses.get_mut(candidates.first()?.0)?;
-        let first = address.next_anycast % candidates.len();
-        let in_turn = |skipped: usize| candidates[(first + skipped) % candidates.len()].1;
-        let origin = from.unwrap_or_default();
-        let has_consumer = |skipped: &usize| {
-            let queue = self.cx.state.queues.get(in_turn(*skipped));
-            let mut consumers = queue.into_iter().flat_map(|queue| &queue.consumers);
-            consumers.any(|(key, consumer)| consumer.takes(message, origin, key.0))
-        };
-        let skipped = (0..candidates.len()).find(has_consumer).unwrap_or(0);
-        address.next_anycast = address.next_anycast.wrapping_add(skipped + 1);
-        Some(in_turn(skipped))
+/// Picks among the anycast queues of one address, round-robin. As in Artemis, queues without a consumer for the message
+/// are skipped if another queue has one.
+fn next_anycast(
+    state: &mut State,
+    candidates: &[(AddressId, QueueId)],
+    message: &Message,
+    from: Option<ConnectionId>,
+) -> Option<QueueId> {
+    if let [(_, only)] = candidates {
+        return Some(*only);
     }
+    let address = state.addresses.get_mut(candidates.first()?.0)?;
+    let first = address.next_anycast % candidates.len();
+    let in_turn = |skipped: usize| candidates[(first + skipped) % candidates.len()].1;
+    let origin = from.unwrap_or_default();
+    let has_consumer = |skipped: &usize| {
+        let queue = state.queues.get(in_turn(*skipped));
+        let mut consumers = queue.into_iter().flat_map(|queue| queue.consumers());
+        consumers.any(|(key, consumer)| consumer.takes(message, origin, key.0))
+    };
+    let skipped = (0..candidates.len()).find(has_consumer).unwrap_or(0);
+    address.next_anycast = address.next_anycast.wrapping_add(skipped + 1);
+    Some(in_turn(skipped))
+}
 
-    /// Whether the target's address is full and drops messages, while diverts, other nodes or the queues of wildcard addresses
-    /// may still take this one. The policy `DROP` discards only what the full address would hold.
-    pub(super) fn overflows(&mut self, target: Target, is_diverted: bool) -> bool {
-        if !drops(&self.cx, &self.pages, target.address) {
-            return false;
-        }
-        let reach = self.cx.state.addresses.reach(target.address).len();
-        let address = self.cx.state.addresses.get(target.address);
-        let has_wildcard_queues = address.is_some_and(|address| reach > address.queues.len());
-        let has_remote_queues =
-            address.is_some_and(|it| reaches_remote_queues(&self.cluster, &it.record.name));
-        is_diverted || has_remote_queues || target.queue.is_none() && has_wildcard_queues
+/// Whether the target's address is full and drops messages, while diverts, other nodes or the queues of wildcard addresses
+/// may still take this one. The policy `DROP` discards only what the full address would hold.
+pub(super) fn overflows(
+    cx: &mut Context,
+    pages: &PageStore,
+    cluster: &Cluster,
+    target: Target,
+    is_diverted: bool,
+) -> bool {
+    if !drops(cx, pages, target.address) {
+        return false;
     }
+    let reach = cx.state.addresses.reach(target.address).len();
+    let address = cx.state.addresses.get(target.address);
+    let has_wildcard_queues = address.is_some_and(|address| reach > address.queues.len());
+    let has_remote_queues =
+        address.is_some_and(|it| reaches_remote_queues(cluster, &it.record.name));
+    is_diverted || has_remote_queues || target.queue.is_none() && has_wildcard_queues
+}
 
-    /// Whether an address can hold one more message within its limits, in memory or in a page.
-    pub(super) fn has_capacity(&self, id: AddressId) -> bool {
-        let address = self.cx.state.addresses.get(id);
-        address.is_some_and(|address| {
-            admission_of(&self.cx, &self.pages, address) == Admission::Accept
-        })
-    }
+/// Whether an address can hold one more message within its limits, in memory or in a page.
+pub(super) fn has_capacity(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
+    let address = cx.state.addresses.get(id);
+    address.is_some_and(|address| admission_of(cx, pages, address) == Admission::Accept)
 }

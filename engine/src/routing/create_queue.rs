@@ -12,14 +12,15 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::Router;
-use super::bindings::NewQueue;
-use super::cluster::outbound::reserve_for_feed;
-use crate::routing::advisory;
+use super::bindings::{NewQueue, check_new_binding, check_queue_limit};
+use super::temporary::{end_with_connection, end_with_last_consumer};
+use crate::cluster::outbound::reserve_for_feed;
+use crate::context::Context;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::Turn;
 
-impl Router {
+impl Router<'_> {
     /// Creates a queue on a client's request. If its name or address is an FQQN, that supplies both names.
     pub(super) fn create_queue_for(
         &mut self,
@@ -31,7 +32,7 @@ impl Router {
         let (address, name) = names_of(create);
         let existing = self.cx.state.queues.named(&name);
         let is_same = existing.is_some_and(|queue| {
-            *queue.address == *address && *queue.record.filter == *create.filter
+            **queue.address_name() == *address && *queue.record().filter == *create.filter
         });
         let exists = existing.is_some();
         if create.shared && is_same {
@@ -52,8 +53,8 @@ impl Router {
                 false => Refusal::QueueExists(name),
             });
         }
-        self.check_new_binding(&name)?;
-        self.check_queue_limit(from, session)?;
+        check_new_binding(self.cx, &name)?;
+        check_queue_limit(self.cx, from, session)?;
         Selector::parse(&create.filter)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let (address, routing) = self.address_for_queue(from, session, &address, create, turn)?;
@@ -72,13 +73,15 @@ impl Router {
         let is_lasting = new.durable;
         let id = self.create_queue(Some(from), new, turn);
         if create.shared && !is_lasting {
-            self.end_with_last_consumer(from, id);
+            end_with_last_consumer(self.cx, from, id);
         } else if create.temporary {
-            self.end_with_connection(from, id);
-            advisory::advise_of_temporary(self, id, turn);
+            end_with_connection(self.cx, from, id);
+            self.own
+                .advisories
+                .advise_of_temporary(self.cx, self.pages, id, turn);
             let opened = self.cx.session_mut(from, session);
             if opened.is_some_and(|session| session.identity.is_member) {
-                reserve_for_feed(&mut self.cx, id);
+                reserve_for_feed(self.cx, id);
             }
         }
         Ok(())
@@ -98,7 +101,7 @@ impl Router {
             return self.address_for_use(from, session, name, create.routing, turn);
         }
         if self.cx.state.addresses.named(name).is_none() {
-            return self.temporary_address(from, session, name, create.routing, turn);
+            return temporary_address(self.cx, from, session, name, create.routing, turn);
         }
         let found = self.address_for_use(from, session, name, create.routing, turn);
         match (found, create.routing) {
@@ -109,36 +112,34 @@ impl Router {
             (found, _) => found,
         }
     }
+}
 
-    fn temporary_address(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        name: &Arc<str>,
-        routing: Option<RoutingType>,
-        turn: &mut Turn<'_>,
-    ) -> Result<(AddressId, RoutingType), Refusal> {
-        self.check_new_binding(name)?;
-        let settings = State::merged_settings_of(&self.cx.settings, name);
-        if settings.auto_create_addresses {
-            self.cx
-                .authorize(from, session, Permission::CreateAddress, name)?;
-        }
-        let routing = routing.unwrap_or(settings.default_queue_routing_type);
-        let id = AddressId(self.cx.new_id(turn));
-        let record = AddressRecord {
-            id,
-            name: name.clone(),
-            anycast: routing == RoutingType::Anycast,
-            multicast: routing == RoutingType::Multicast,
-            auto_created: true,
-            paused: false,
-            temporary: true,
-        };
-        self.cx
-            .commit(Some(from), &[Record::Address(record)], true, turn);
-        Ok((id, routing))
+fn temporary_address(
+    cx: &mut Context,
+    from: ConnectionId,
+    session: SessionId,
+    name: &Arc<str>,
+    routing: Option<RoutingType>,
+    turn: &mut Turn<'_>,
+) -> Result<(AddressId, RoutingType), Refusal> {
+    check_new_binding(cx, name)?;
+    let settings = State::merged_settings_of(&cx.settings, name);
+    if settings.auto_create_addresses {
+        cx.authorize(from, session, Permission::CreateAddress, name)?;
     }
+    let routing = routing.unwrap_or(settings.default_queue_routing_type);
+    let id = AddressId(cx.new_id(turn));
+    let record = AddressRecord {
+        id,
+        name: name.clone(),
+        anycast: routing == RoutingType::Anycast,
+        multicast: routing == RoutingType::Multicast,
+        auto_created: true,
+        paused: false,
+        temporary: true,
+    };
+    cx.commit(Some(from), &[Record::Address(record)], true, turn);
+    Ok((id, routing))
 }
 
 /// The names of the address and the queue.

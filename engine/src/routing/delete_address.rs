@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deletes an address together with its queues, over several turns if it has many.
 
+use std::collections::VecDeque;
+
 use hind_model::id::{AddressId, ConnectionId};
 
 use super::Router;
@@ -9,34 +11,14 @@ use crate::turn::Turn;
 /// Above this many queues the newest is deleted first, because removing the oldest moves all others in the address's list.
 const MANY: usize = 1_024;
 
-impl Router {
-    /// Deletes an address and its queues. The client waits until that has ended.
-    pub(crate) fn delete_address_and_queues(
-        &mut self,
-        from: ConnectionId,
-        id: AddressId,
-        turn: &mut Turn<'_>,
-    ) {
-        if !self.try_delete_address(from, id, turn) {
-            self.cx.begin_job(Some(from));
-            self.deletions.push_back((from, id));
-        }
-    }
+/// The addresses whose queues are being deleted.
+#[derive(Debug, Default)]
+pub(crate) struct AddressDeletions {
+    /// Each with the client that waits for it.
+    pending: VecDeque<(ConnectionId, AddressId)>,
+}
 
-    pub(crate) fn is_deleting_addresses(&self) -> bool {
-        !self.deletions.is_empty()
-    }
-
-    /// Continues the oldest deletion.
-    pub(crate) fn continue_deletion(&mut self, turn: &mut Turn<'_>) {
-        if let Some(&(from, id)) = self.deletions.front()
-            && self.try_delete_address(from, id, turn)
-        {
-            self.deletions.pop_front();
-            self.cx.end_job(Some(from), turn);
-        }
-    }
-
+impl Router<'_> {
     /// Returns false if the work budget ended first.
     fn try_delete_address(
         &mut self,
@@ -57,5 +39,35 @@ impl Router {
             }
         }
         true
+    }
+}
+
+impl AddressDeletions {
+    /// Deletes an address and its queues. The client waits until that has ended.
+    pub(crate) fn delete_address_and_queues(
+        &mut self,
+        router: &mut Router<'_>,
+        from: ConnectionId,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        if !router.try_delete_address(from, id, turn) {
+            router.cx.begin_job(Some(from));
+            self.pending.push_back((from, id));
+        }
+    }
+
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    /// Continues the oldest deletion.
+    pub(crate) fn continue_deletion(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        if let Some(&(from, id)) = self.pending.front()
+            && router.try_delete_address(from, id, turn)
+        {
+            self.pending.pop_front();
+            router.cx.end_job(Some(from), turn);
+        }
     }
 }

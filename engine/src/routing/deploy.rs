@@ -10,26 +10,31 @@ use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::selector::Selector;
 
 use super::Router;
-use super::auto_delete::ScanPosition;
+use super::auto_delete::{ScanPosition, next_binding};
 use super::bindings::NewQueue;
-use super::cluster::outbound::announce_update;
-use super::cluster::redistribute::note_new_settings;
 use super::plugin_events::report_address;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
+use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::notice::Notice;
+use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::turn::Turn;
 
-/// What the configuration has deployed, and the progress of applying a change to all addresses and queues.
+/// The addresses and queues that are marked as configured.
 #[derive(Debug, Default)]
-pub(super) struct Deployment {
-    /// The addresses and queues that are marked as configured.
+pub(super) struct Configured {
     pub addresses: BTreeSet<AddressId>,
     pub queues: BTreeSet<QueueId>,
+}
+
+/// The progress of applying the configuration, or a changed setting, to all addresses and queues.
+#[derive(Debug, Default)]
+pub(crate) struct Deployment {
     step: Option<Step>,
     /// Whether the pass also deletes what has left the configuration.
     undeploys: bool,
@@ -46,107 +51,12 @@ enum Step {
     Undeploy(ScanPosition),
 }
 
-impl Router {
-    /// Creates the configured resources and the diverts that operators have stored, and starts to delete what has left the
-    /// configuration.
-    pub(crate) fn deploy_all(&mut self, turn: &mut Turn<'_>) {
-        self.deploy(turn);
-        self.restore_diverts(turn);
-        self.deployment.undeploys = true;
-        self.apply_to_addresses(None, turn);
-    }
-
-    /// Deploys a reloaded configuration as a restart would.
-    pub(crate) fn redeploy_all(&mut self, turn: &mut Turn<'_>) {
-        // Deployment creates all diverts again.
-        let former = std::mem::replace(&mut self.diverts, Diverts::new(self.cx.settings.wildcard));
-        for id in std::mem::take(&mut self.deployment.addresses) {
-            if let Some(address) = self.cx.state.addresses.get_mut(id) {
-                address.configured = false;
-            }
-        }
-        for id in std::mem::take(&mut self.deployment.queues) {
-            if let Some(queue) = self.cx.state.queues.get_mut(id) {
-                queue.configured = false;
-            }
-        }
-        self.deployment.reloads += 1;
-        self.deploy_all(turn);
-        if !self.is_deploying() {
-            return;
-        }
-        // A retroactive address must not miss messages until the pass reaches it.
-        for divert in former.iter() {
-            if let Some(id) = self.cx.state.addresses.id(&divert.deployment.address) {
-                self.cx.state.refresh_settings_of(id);
-                self.deploy_retroactive(id, turn);
-            }
-        }
-    }
-
-    /// Starts a pass that applies changed address settings to all addresses. The client waits until it has ended.
-    pub(crate) fn apply_to_addresses(&mut self, from: Option<ConnectionId>, turn: &mut Turn<'_>) {
-        self.cx.begin_job(from);
-        self.deployment.waiting.extend(from);
-        note_new_settings(self);
-        self.deployment.step = Some(Step::Retroactive(AddressId(0)));
-        self.continue_deployment(turn);
-    }
-
-    /// Makes a client wait for the end of the pass, if one is in progress.
-    pub(crate) fn await_deployment(&mut self, client: ConnectionId) {
-        if self.is_deploying() {
-            self.cx.begin_job(Some(client));
-            self.deployment.waiting.push(client);
-        }
-    }
-
-    /// Whether a pass is in progress.
-    pub(crate) fn is_deploying(&self) -> bool {
-        self.deployment.step.is_some()
-    }
-
-    /// Continues the pass until it or the work budget ends.
-    pub(crate) fn continue_deployment(&mut self, turn: &mut Turn<'_>) {
-        while let Some(step) = self.deployment.step {
-            if !self.cx.state.refresh_address_settings() || self.cx.is_exhausted() {
-                return;
-            }
-            self.deployment.step = match step {
-                Step::Retroactive(after) => self.deploy_next_retroactive(after, turn),
-                Step::Undeploy(position) => self.undeploy_next(position, turn).map(Step::Undeploy),
-            };
-        }
-        self.deployment.undeploys = false;
-        for _ in 0..std::mem::take(&mut self.deployment.reloads) {
-            turn.notices.push(Notice::Reconfigured);
-        }
-        for client in std::mem::take(&mut self.deployment.waiting) {
-            self.cx.end_job(Some(client), turn);
-        }
-    }
-
-    fn deploy_next_retroactive(&mut self, after: AddressId, turn: &mut Turn<'_>) -> Option<Step> {
-        self.cx.spend(1);
-        let Some(id) = self
-            .cx
-            .state
-            .addresses
-            .next_after(after)
-            .map(|it| it.record.id)
-        else {
-            let undeploy = Step::Undeploy(ScanPosition::default());
-            return self.deployment.undeploys.then_some(undeploy);
-        };
-        self.deploy_retroactive(id, turn);
-        Some(Step::Retroactive(id))
-    }
-
+impl Router<'_> {
     /// Creates the configured diverts, addresses and queues that do not exist yet.
     fn deploy(&mut self, turn: &mut Turn<'_>) {
         let settings = self.cx.settings.clone();
         for divert in &settings.diverts {
-            if let Err(refusal) = self.create_divert(divert.clone()) {
+            if let Err(refusal) = self.own.diverts.create(divert.clone()) {
                 turn.notices.push(Notice::BadFilter {
                     queue: divert.name.clone(),
                     why: refusal.to_string(),
@@ -163,7 +73,7 @@ impl Router {
                 );
             }
             let address = self.ensure_address(None, &deployment.name, &routing, false, turn);
-            self.deployment.addresses.insert(address);
+            self.own.configured.addresses.insert(address);
             if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.configured = true;
                 let notice = Notice::AddressDeployed {
@@ -194,7 +104,7 @@ impl Router {
         let id = match self.cx.state.queues.named(&queue.name) {
             Some(existing) => {
                 let id = existing.id();
-                self.redeploy(id, queue, turn);
+                redeploy(self.cx, self.pages, self.cluster, id, queue, turn);
                 id
             }
             None => self.create_queue(
@@ -212,9 +122,9 @@ impl Router {
                 turn,
             ),
         };
-        self.deployment.queues.insert(id);
+        self.own.configured.queues.insert(id);
         if let Some(queue) = self.cx.state.queues.get_mut(id) {
-            queue.configured = true;
+            queue.set_configured(true);
         }
         let (routing, queue, address) = (queue.routing, queue.name.clone(), address_name.clone());
         turn.notices.push(Notice::QueueDeployed {
@@ -224,25 +134,10 @@ impl Router {
         });
     }
 
-    /// Overwrites the journalled filter and options of a queue with the configured ones.
-    fn redeploy(&mut self, id: QueueId, queue: &QueueDeployment, turn: &mut Turn<'_>) {
-        let Some(existing) = self.cx.state.queues.get(id) else {
-            return;
-        };
-        let mut record = existing.record.clone();
-        record.filter = queue.filter.as_str().into();
-        record.options = managed(queue).to_record();
-        record.auto_created = false;
-        if record != existing.record && existing.durable {
-            self.cx.commit(None, &[Record::Queue(record)], true, turn);
-            announce_update(self, id, turn);
-        }
-    }
-
     /// Deletes the next queue or address, with its messages, if it has left the configuration. As in Artemis, that
     /// includes addresses that an operator or client created explicitly. `None` after the last.
     fn undeploy_next(&mut self, after: ScanPosition, turn: &mut Turn<'_>) -> Option<ScanPosition> {
-        let position = self.next_binding(after)?;
+        let position = next_binding(&mut self.cx.state, after)?;
         let state = &self.cx.state;
         match position {
             ScanPosition::AfterQueue(id) => {
@@ -272,6 +167,140 @@ impl Router {
     }
 }
 
+impl Deployment {
+    /// Creates the configured resources and the diverts that operators have stored, and starts to delete what has left the
+    /// configuration.
+    pub(crate) fn deploy_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        router.deploy(turn);
+        router.own.diverts.restore(&router.cx.state, turn);
+        self.undeploys = true;
+        self.apply_to_addresses(router, None, turn);
+    }
+
+    /// Deploys a reloaded configuration as a restart would.
+    pub(crate) fn redeploy_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        // Deployment creates all diverts again.
+        let former = std::mem::replace(
+            &mut router.own.diverts,
+            Diverts::new(router.cx.settings.wildcard),
+        );
+        for id in std::mem::take(&mut router.own.configured.addresses) {
+            if let Some(address) = router.cx.state.addresses.get_mut(id) {
+                address.configured = false;
+            }
+        }
+        for id in std::mem::take(&mut router.own.configured.queues) {
+            if let Some(queue) = router.cx.state.queues.get_mut(id) {
+                queue.set_configured(false);
+            }
+        }
+        self.reloads += 1;
+        self.deploy_all(router, turn);
+        if !self.is_deploying() {
+            return;
+        }
+        // A retroactive address must not miss messages until the pass reaches it.
+        for divert in former.iter() {
+            if let Some(id) = router.cx.state.addresses.id(&divert.deployment.address) {
+                router.cx.state.refresh_settings_of(id);
+                router.deploy_retroactive(id, turn);
+            }
+        }
+    }
+
+    /// Starts a pass that applies changed address settings to all addresses. The client waits until it has ended.
+    pub(crate) fn apply_to_addresses(
+        &mut self,
+        router: &mut Router<'_>,
+        from: Option<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) {
+        router.cx.begin_job(from);
+        self.waiting.extend(from);
+        router.cluster.note_new_settings();
+        self.step = Some(Step::Retroactive(AddressId(0)));
+        self.continue_deployment(router, turn);
+    }
+
+    /// Makes a client wait for the end of the pass, if one is in progress.
+    pub(crate) fn await_deployment(&mut self, cx: &mut Context, client: ConnectionId) {
+        if self.is_deploying() {
+            cx.begin_job(Some(client));
+            self.waiting.push(client);
+        }
+    }
+
+    /// Whether a pass is in progress.
+    pub(crate) fn is_deploying(&self) -> bool {
+        self.step.is_some()
+    }
+
+    /// Continues the pass until it or the work budget ends.
+    pub(crate) fn continue_deployment(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        while let Some(step) = self.step {
+            if !router.cx.state.refresh_address_settings() || router.cx.is_exhausted() {
+                return;
+            }
+            self.step = match step {
+                Step::Retroactive(after) => self.deploy_next_retroactive(router, after, turn),
+                Step::Undeploy(position) => {
+                    router.undeploy_next(position, turn).map(Step::Undeploy)
+                }
+            };
+        }
+        self.undeploys = false;
+        for _ in 0..std::mem::take(&mut self.reloads) {
+            turn.notices.push(Notice::Reconfigured);
+        }
+        for client in std::mem::take(&mut self.waiting) {
+            router.cx.end_job(Some(client), turn);
+        }
+    }
+
+    fn deploy_next_retroactive(
+        &self,
+        router: &mut Router<'_>,
+        after: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Option<Step> {
+        router.cx.spend(1);
+        let Some(id) = router
+            .cx
+            .state
+            .addresses
+            .next_after(after)
+            .map(|it| it.record.id)
+        else {
+            let undeploy = Step::Undeploy(ScanPosition::default());
+            return self.undeploys.then_some(undeploy);
+        };
+        router.deploy_retroactive(id, turn);
+        Some(Step::Retroactive(id))
+    }
+}
+
+/// Overwrites the journalled filter and options of a queue with the configured ones.
+fn redeploy(
+    cx: &mut Context,
+    pages: &mut PageStore,
+    cluster: &mut Cluster,
+    id: QueueId,
+    queue: &QueueDeployment,
+    turn: &mut Turn<'_>,
+) {
+    let Some(existing) = cx.state.queues.get(id) else {
+        return;
+    };
+    let mut record = existing.record().clone();
+    record.filter = queue.filter.as_str().into();
+    record.options = managed(queue).to_record();
+    record.auto_created = false;
+    if record != *existing.record() && existing.is_durable() {
+        cx.commit(None, &[Record::Queue(record)], true, turn);
+        cluster.announce_update(cx, pages, id, turn);
+    }
+}
+
 /// The options of a configured queue.
 fn managed(queue: &QueueDeployment) -> QueueOptions {
     QueueOptions {
@@ -289,5 +318,5 @@ fn is_gone(address: &Address) -> bool {
 /// Whether a queue that the configuration created has left it, and is to be deleted.
 fn has_left(queue: &Queue, address: &Address) -> bool {
     let forced = address.settings.config_delete_queues == DeletionPolicy::Force;
-    forced && queue.options.configuration_managed && !queue.configured
+    forced && queue.options().configuration_managed && !queue.is_configured()
 }

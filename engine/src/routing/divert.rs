@@ -14,11 +14,16 @@ use hind_model::selector::Selector;
 use hind_model::settings::DivertDeployment;
 use smallvec::{SmallVec, smallvec};
 
-use super::{Routed, Router, Target};
+use super::choose::overflows;
+use super::target::{has_bindings, lacks_queue, queue_target};
+use super::{Router, Target, note_unrouted};
 use crate::address::divert::{Divert, DivertRouting, Diverts};
+use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::{drops, note_dropped};
 use crate::notice::Notice;
+use crate::routed::Routed;
 use crate::settings::divert_json;
+use crate::state::State;
 use crate::storage::record::{SettingKind, SettingRecord};
 use crate::turn::Turn;
 
@@ -45,46 +50,7 @@ struct Original<'a> {
     from: Option<ConnectionId>,
 }
 
-impl Router {
-    /// Restores the diverts that operators created at run time, unless a configured divert has taken the name.
-    pub(super) fn restore_diverts(&mut self, turn: &mut Turn<'_>) {
-        let made = self.cx.state.made.of(SettingKind::Divert);
-        let made = made.filter(|record| self.diverts.named(&record.name).is_none());
-        let made: Vec<SettingRecord> = made.cloned().collect();
-        for record in made {
-            let made = divert_json::parse(&record.text);
-            let made = made.map_err(|failure| failure.0.unwrap_or_default());
-            let result = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
-            if let Err(why) = result {
-                let queue = record.name;
-                turn.notices.push(Notice::BadFilter { queue, why });
-            }
-        }
-    }
-
-    /// Creates a divert, replacing any of the same name. It is not journalled: the caller must create it again after a
-    /// restart.
-    ///
-    /// # Errors
-    /// [`Refusal::InvalidSelector`] if its filter does not parse.
-    pub(crate) fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
-        let filter = Selector::parse(&deployment.filter)
-            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        self.diverts.remove(&deployment.name);
-        self.diverts.insert(Arc::new(Divert { deployment, filter }));
-        Ok(())
-    }
-
-    /// Removes a divert, and returns whether it existed.
-    pub(crate) fn destroy_divert(&mut self, name: &str) -> bool {
-        self.diverts.remove(name)
-    }
-
-    /// All diverts.
-    pub(crate) fn diverts(&self) -> &Diverts {
-        &self.diverts
-    }
-
+impl Router<'_> {
     /// Routes copies of a message through the diverts of its address. If an exclusive divert matches, the non-exclusive
     /// ones are skipped. A message never passes the same divert twice, and never returns to an address whose queues already
     /// have it.
@@ -101,19 +67,19 @@ impl Router {
         let Some(name) = address.map(|address| address.record.name.clone()) else {
             return diverted;
         };
-        let mut diverts = self.applicable(&name, message);
+        let mut diverts = self.own.diverts.applicable(&name, message);
         diverted.applies = !diverts.is_empty();
         diverted.exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
         diverts.retain(|divert| divert.deployment.exclusive == diverted.exclusive);
         if !diverted.exclusive {
-            self.diverts.round_robin(&mut diverts);
+            self.own.diverts.round_robin(&mut diverts);
         }
-        let is_first = self.diverts.path.is_empty();
+        let is_first = self.own.diverts.path.is_empty();
         if !diverted.exclusive {
-            self.diverts.passed.push(target.address);
+            self.own.diverts.passed.push(target.address);
         }
         for divert in diverts {
-            self.diverts.path.push(divert.deployment.name.clone());
+            self.own.diverts.path.push(divert.deployment.name.clone());
             let original = Original {
                 message,
                 address: &name,
@@ -124,26 +90,15 @@ impl Router {
                 let copy = self.forward(&original, &divert, forwarding, turn);
                 diverted.copies.extend(copy);
             }
-            self.diverts.path.pop();
+            self.own.diverts.path.pop();
         }
         if !diverted.exclusive {
-            self.diverts.passed.pop();
+            self.own.diverts.passed.pop();
         }
         if is_first {
-            self.diverts.copies = 0;
+            self.own.diverts.copies = 0;
         }
         diverted
-    }
-
-    fn applicable(&self, address: &str, message: &Message) -> Vec<Arc<Divert>> {
-        if self.diverts.copies >= COPIES_MAX {
-            return Vec::new();
-        }
-        let mut diverts = self.diverts.of(address);
-        diverts.retain(|divert| {
-            !self.diverts.path.contains(&divert.deployment.name) && divert.accepts(message)
-        });
-        diverts
     }
 
     fn forward(
@@ -156,18 +111,20 @@ impl Router {
         let routing = routing_after(divert, original.routing);
         let Some(target) = self.forwarding_target(forwarding, routing, turn) else {
             let address = self.cx.state.addresses.id(split_fqqn(forwarding).0)?;
-            self.note_unrouted(address, routing, false, turn);
+            note_unrouted(self.cx, address, routing, false, turn);
             return None;
         };
-        if self.diverts.passed.contains(&target.address) {
+        if self.own.diverts.passed.contains(&target.address) {
             return None;
         }
-        if drops(&self.cx, &self.pages, target.address) && !self.overflows(target, false) {
+        if drops(self.cx, self.pages, target.address)
+            && !overflows(self.cx, self.pages, self.cluster, target, false)
+        {
             let fill = self.cx.fill(target.address);
-            note_dropped(&mut self.cx, target.address, Some(fill), turn);
+            note_dropped(self.cx, target.address, Some(fill), turn);
             return None;
         }
-        self.diverts.copies += 1;
+        self.own.diverts.copies += 1;
         let copy = copy_of(original, divert, forwarding.clone());
         let routed = self.route(copy.into(), target, routing, original.from, turn);
         // The duplicate id is recorded only for the original address.
@@ -201,7 +158,7 @@ impl Router {
             let address = self.forwarding_address(name, Some(routing), turn)?;
             self.create_forwarding_queue(address, queue, routing, turn);
         }
-        self.queue_target(name, queue)
+        queue_target(&self.cx.state, name, queue)
     }
 
     /// A forwarding address. One without queues is created or given the routing type if `auto-create-addresses` allows it.
@@ -247,6 +204,7 @@ impl Router {
     /// A forwarding address is full. Or, as in Artemis, a copy has a routing type and its destination cannot be created.
     pub(super) fn admit_diverted(
         &mut self,
+        flow: &mut FlowControl,
         from: ConnectionId,
         send: &Send,
         address: AddressId,
@@ -259,7 +217,10 @@ impl Router {
             let Some(address) = self.cx.state.addresses.get(id) else {
                 continue;
             };
-            let mut diverts = self.applicable(&address.record.name, &send.message);
+            let mut diverts = self
+                .own
+                .diverts
+                .applicable(&address.record.name, &send.message);
             let exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
             diverts.retain(|divert| divert.deployment.exclusive == exclusive);
             is_diverted |= !diverts.is_empty();
@@ -273,9 +234,8 @@ impl Router {
                         continue;
                     }
                     seen.push((id, routing));
-                    if !drops(&self.cx, &self.pages, id) {
-                        self.flow
-                            .admit(&mut self.cx, &mut self.pages, from, id, turn)?;
+                    if !drops(self.cx, self.pages, id) {
+                        flow.admit(self.cx, self.pages, from, id, turn)?;
                     }
                 }
             }
@@ -291,11 +251,66 @@ impl Router {
         turn: &mut Turn<'_>,
     ) -> Result<Option<AddressId>, Refusal> {
         let target = self.forwarding_target(forwarding, routing, turn);
-        let is_missing = routing.is_some() && target.is_none_or(|it| self.lacks_queue(it, routing));
-        if is_missing && !self.has_bindings(split_fqqn(forwarding).0) {
+        let is_missing = routing.is_some()
+            && target.is_none_or(|it| lacks_queue(&mut self.cx.state, self.cluster, it, routing));
+        if is_missing
+            && !has_bindings(
+                &self.cx.state,
+                self.cluster,
+                &self.own.diverts,
+                split_fqqn(forwarding).0,
+            )
+        {
             return Err(Refusal::AddressMissing(forwarding.clone()));
         }
         Ok(target.map(|target| target.address))
+    }
+}
+
+impl Diverts {
+    /// Restores the diverts that operators created at run time, unless a configured divert has taken the name.
+    pub(super) fn restore(&mut self, state: &State, turn: &mut Turn<'_>) {
+        let made = state.made().of(SettingKind::Divert);
+        let made = made.filter(|record| self.named(&record.name).is_none());
+        let made: Vec<SettingRecord> = made.cloned().collect();
+        for record in made {
+            let made = divert_json::parse(&record.text);
+            let made = made.map_err(|failure| failure.0.unwrap_or_default());
+            let result = made.and_then(|it| self.create(it).map_err(|it| it.to_string()));
+            if let Err(why) = result {
+                let queue = record.name;
+                turn.notices.push(Notice::BadFilter { queue, why });
+            }
+        }
+    }
+
+    /// Creates a divert, replacing any of the same name. It is not journalled: the caller must create it again after a
+    /// restart.
+    ///
+    /// # Errors
+    /// [`Refusal::InvalidSelector`] if its filter does not parse.
+    pub(crate) fn create(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
+        let filter = Selector::parse(&deployment.filter)
+            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        self.remove(&deployment.name);
+        self.insert(Arc::new(Divert { deployment, filter }));
+        Ok(())
+    }
+
+    /// Removes a divert, and returns whether it existed.
+    pub(crate) fn destroy(&mut self, name: &str) -> bool {
+        self.remove(name)
+    }
+
+    fn applicable(&self, address: &str, message: &Message) -> Vec<Arc<Divert>> {
+        if self.copies >= COPIES_MAX {
+            return Vec::new();
+        }
+        let mut diverts = self.of(address);
+        diverts.retain(|divert| {
+            !self.path.contains(&divert.deployment.name) && divert.accepts(message)
+        });
+        diverts
     }
 }
 

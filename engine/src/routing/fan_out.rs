@@ -19,10 +19,13 @@ use hind_model::message::Message;
 use smallvec::IntoIter;
 
 use super::choose::takes;
-use super::{Chosen, Routed, Router, limit_expiration};
+use super::limit_expiration;
+use super::stamp::stamp_with;
 use crate::context::Context;
 use crate::id_map::IdMap;
 use crate::queue_operation::purge::purge_returned;
+use crate::routed::{Chosen, Routed, deliver_directly};
+use crate::state::State;
 use crate::storage::Position;
 use crate::turn::Turn;
 
@@ -196,9 +199,9 @@ impl Matches {
 }
 
 /// The most queues that one turn routes this message to. Without a journal record, a queue costs much less.
-fn queues_at_once(cx: &Context, message: &Message) -> usize {
+fn queues_at_once(state: &State, message: &Message) -> usize {
     let portions = if message.durable { 2 } else { 16 };
-    cx.state.work.portion().saturating_mul(portions)
+    state.work.portion().saturating_mul(portions)
 }
 
 /// The queues that a send may reach, if they are too many for one turn.
@@ -207,7 +210,10 @@ pub(crate) fn wide_reach(
     from: ConnectionId,
     send: &Send,
 ) -> Option<Arc<[QueueId]>> {
-    let (name, most) = (&send.message.address, queues_at_once(cx, &send.message));
+    let (name, most) = (
+        &send.message.address,
+        queues_at_once(&cx.state, &send.message),
+    );
     if cx.state.queues.count() <= most
         || send.transaction.is_some()
         || *name == cx.settings.management.address
@@ -230,15 +236,16 @@ pub(crate) fn wide_reach(
 }
 
 /// Whether a message has too many queues for one turn, and none that takes it through a page.
-pub(super) fn is_wide(cx: &Context, routed: &Routed) -> bool {
+pub(super) fn is_wide(state: &State, routed: &Routed) -> bool {
     let queues = routed.logged.len() + routed.volatile.len();
-    routed.paged.is_empty() && queues > queues_at_once(cx, &routed.message)
+    routed.paged.is_empty() && queues > queues_at_once(state, &routed.message)
 }
 
-impl Router {
+impl FanOuts {
     /// Postpones a send until `queues` are matched. Its connection waits until [`FanOuts::end_matching`].
     pub(crate) fn begin_matching(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         session: SessionId,
         send: Send,
@@ -246,15 +253,15 @@ impl Router {
         wall: u64,
     ) {
         let address = send.message.address.clone();
-        let settings = self.cx.settings_for(&address);
+        let settings = cx.settings_for(&address);
         let arrival = settings.enable_ingress_timestamp.then_some(wall);
-        let mut stamped = self.stamp_with(send.message.clone(), from, session, arrival);
+        let mut stamped = stamp_with(cx, send.message.clone(), from, session, arrival);
         let own = Arc::make_mut(&mut stamped);
         // Its id will be higher than that at which any queue became durable.
         own.id = MessageId(u64::MAX);
         limit_expiration(own, &settings, wall);
-        self.cx.begin_job(Some(from));
-        self.fan_outs.matching.push_back(Matching {
+        cx.begin_job(Some(from));
+        self.matching.push_back(Matching {
             session,
             send,
             stamped,
@@ -269,35 +276,37 @@ impl Router {
     }
 
     /// Puts stored messages on their queues until the work budget ends.
-    pub(crate) fn continue_enqueuing(&mut self, turn: &mut Turn<'_>) {
-        while let Some(mut job) = self.fan_outs.enqueuing.pop_front() {
-            if !self.enqueue_portion(&mut job, turn) {
-                return self.fan_outs.enqueuing.push_front(job);
+    pub(crate) fn continue_enqueuing(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        while let Some(mut job) = self.enqueuing.pop_front() {
+            if !job.enqueue_portion(cx, turn) {
+                return self.enqueuing.push_front(job);
             }
-            self.cx.state.end_arrival(job.message.id);
+            cx.state.end_arrival(job.message.id);
             for client in job.waiting {
                 if client != job.from {
                     // Some queues may still wait at the gate, which that client's next messages must not pass.
-                    self.cx.wait_for_everything(client, turn);
+                    cx.wait_for_everything(client, turn);
                 }
-                self.cx.end_job(Some(client), turn);
+                cx.end_job(Some(client), turn);
             }
         }
     }
+}
 
+impl Enqueuing {
     /// Returns whether the message has reached its last queue.
-    fn enqueue_portion(&mut self, job: &mut Enqueuing, turn: &mut Turn<'_>) -> bool {
-        while !self.cx.is_exhausted() {
-            self.cx.spend(COLD_QUEUE);
-            if let Some(queue) = job.logged.next() {
-                if !enqueue_on(&mut self.cx, queue, job, turn) {
-                    let id = job.message.id;
-                    self.cx.state.unlog(queue, id, turn.storage.live());
+    fn enqueue_portion(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> bool {
+        while !cx.is_exhausted() {
+            cx.spend(COLD_QUEUE);
+            if let Some(queue) = self.logged.next() {
+                if !self.enqueue_on(cx, queue, turn) {
+                    let id = self.message.id;
+                    cx.state.unlog(queue, id, turn.storage.live());
                 }
-            } else if let Some(queue) = job.volatile.next() {
-                let is_due = job.scheduled == 0 && self.cx.gate.is_open(job.position);
-                if !is_due || !self.deliver_directly(queue, &job.message, turn) {
-                    enqueue_on(&mut self.cx, queue, job, turn);
+            } else if let Some(queue) = self.volatile.next() {
+                let is_due = self.scheduled == 0 && cx.gate.is_open(self.position);
+                if !is_due || !deliver_directly(cx, queue, &self.message, turn) {
+                    self.enqueue_on(cx, queue, turn);
                 }
             } else {
                 return true;
@@ -305,19 +314,18 @@ impl Router {
         }
         false
     }
-}
 
-/// Puts the message on one queue. Returns false if the queue has been deleted.
-fn enqueue_on(cx: &mut Context, queue: QueueId, job: &Enqueuing, turn: &mut Turn<'_>) -> bool {
-    let id = job.message.id;
-    cx.state.put_on(queue, &job.message, 0, job.scheduled);
-    let found = cx.state.queues.get_mut(queue);
-    let Some(entry) = found.and_then(|queue| queue.entry_mut(id)) else {
-        return false;
-    };
-    entry.origin = job.from;
-    cx.enqueue(Some(job.from), queue, id, job.position, turn.now);
-    // The queue may have lost its last consumer since it was matched.
-    purge_returned(cx, queue, &[id], turn);
-    true
+    /// Puts the message on one queue. Returns false if the queue has been deleted.
+    fn enqueue_on(&self, cx: &mut Context, queue: QueueId, turn: &mut Turn<'_>) -> bool {
+        let id = self.message.id;
+        cx.state.put_on(queue, &self.message, 0, self.scheduled);
+        let found = cx.state.queues.get_mut(queue);
+        if !found.is_some_and(|queue| queue.set_origin(id, self.from)) {
+            return false;
+        }
+        cx.enqueue(Some(self.from), queue, id, self.position, turn.now);
+        // The queue may have lost its last consumer since it was matched.
+        purge_returned(cx, queue, &[id], turn);
+        true
+    }
 }

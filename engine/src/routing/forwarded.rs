@@ -21,11 +21,15 @@ use hind_model::message::{Message, PropertiesBuilder, Value};
 use super::choose::takes;
 use super::cluster::relay::{relay, relayed_from};
 use super::named::{Named, ids_in, reaches};
+use super::target::check_sender;
 use super::undelivered::{Cause, copy_of};
 use super::{Router, Target, bridge_id};
 use crate::address::full_policy::Verdict;
+use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::notice::Notice;
+use crate::state::State;
 use crate::turn::{Turn, Unit};
 
 /// Whether a message must pass through this module.
@@ -37,28 +41,29 @@ pub(crate) fn has_headers(message: &Message) -> bool {
 /// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits
 /// until the original is durable.
 pub(crate) fn receive(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    flow: &mut FlowControl,
     from: ConnectionId,
     session: SessionId,
     mut send: Send,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    router.check_sender(from, session, &send)?;
-    let cx = &mut router.cx;
+    check_sender(router.cx, from, session, &send)?;
+    let cx = &mut *router.cx;
     let Some(unit) = bridge_id::remember(cx, from, session, &send.message, turn)? else {
         cx.wait_for_everything(from, turn);
         return Ok(());
     };
     if !cx.acts_as_member(from, session) {
-        restrict(cx, &mut send.message, true);
-        return router.send_with(from, session, send, unit, turn);
+        restrict(&cx.state, &mut send.message, true);
+        return router.send_with(flow, from, session, send, unit, turn);
     }
     if let Some(source) = relayed_from(&cx.settings, &send.message) {
         relay(router, from, (&send.message, source), unit, turn);
         return Ok(());
     }
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
-        return router.send_with(from, session, send, unit, turn);
+        return router.send_with(flow, from, session, send, unit, turn);
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
@@ -71,11 +76,8 @@ pub(crate) fn receive(
             return Ok(());
         }
     };
-    let Router {
-        cx, pages, flow, ..
-    } = router;
-    match flow.admit_message(cx, pages, from, &send.message, address, turn)? {
-        Verdict::Drop => cx.commit(Some(from), &unit, true, turn),
+    match flow.admit_message(router.cx, router.pages, from, &send.message, address, turn)? {
+        Verdict::Drop => router.cx.commit(Some(from), &unit, true, turn),
         Verdict::Accept => {
             let queue = None;
             router.accept(from, session, send, Target { address, queue }, unit, turn);
@@ -88,14 +90,14 @@ pub(crate) fn receive(
 ///
 /// Returns the local queues in [`ACKNOWLEDGE_ON`], which the message no longer names, and whether it goes anywhere else.
 pub(crate) fn prepare_for_transaction(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     send: &mut Send,
     turn: &mut Turn<'_>,
 ) -> (Named, bool) {
     if !router.cx.acts_as_member(from, session) {
-        restrict(&router.cx, &mut send.message, false);
+        restrict(&router.cx.state, &mut send.message, false);
         return (Named::new(), true);
     }
     let mut acknowledged = ids_in(&send.message, ACKNOWLEDGE_ON).unwrap_or_default();
@@ -116,7 +118,7 @@ pub(crate) fn prepare_for_transaction(
 }
 
 /// Removes what an ordinary user may not ask for. Such a user may name queues of the message's own address.
-fn restrict(cx: &Context, message: &mut Arc<Message>, keeps_id: bool) {
+fn restrict(state: &State, message: &mut Arc<Message>, keeps_id: bool) {
     let is_other =
         |name: &[u8]| name != BRIDGE_DUPLICATE_ID.as_bytes() && is_forwarding_header(name);
     if keeps_id && !message.properties.has_name(is_other) {
@@ -126,10 +128,10 @@ fn restrict(cx: &Context, message: &mut Arc<Message>, keeps_id: bool) {
     if let Some(named) = &mut named {
         let address = split_fqqn(&message.address).0;
         named.retain(|id| {
-            cx.state
+            state
                 .queues
                 .get(*id)
-                .is_some_and(|it| *it.address == *address)
+                .is_some_and(|it| **it.address_name() == *address)
         });
     }
     set_headers(message, named.as_deref(), keeps_id);
@@ -161,7 +163,7 @@ enum Resolved {
 
 /// Makes [`ROUTE_TO`] name the queues that get a member's message. `None`: the member has named none.
 fn resolve(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     send: &mut Send,
@@ -172,17 +174,19 @@ fn resolve(
         Some(mut named) => {
             let count = named.len();
             router.cx.state.work.spend_each(count);
-            named.retain(|id| routing_of(router, message, *id).is_some());
+            named.retain(|id| routing_of(router.cx, router.cluster, message, *id).is_some());
             if named.len() == count && count > 0 {
                 return Some(Resolved::Queues);
             }
             (named, false)
         }
-        None => bindings_of_third_node(router, message, &ids_in(message, SCALE_DOWN_TO)?),
+        None => bindings_of_third_node(router.cluster, message, &ids_in(message, SCALE_DOWN_TO)?),
     };
-    let is_anycast = |id: &QueueId| routing_of(router, message, *id) == Some(RoutingType::Anycast);
+    let is_anycast = |id: &QueueId| {
+        routing_of(router.cx, router.cluster, message, *id) == Some(RoutingType::Anycast)
+    };
     let needs_queue =
-        !is_complete && !found.iter().any(is_anycast) && was_anycast(&router.cx, send);
+        !is_complete && !found.iter().any(is_anycast) && was_anycast(&router.cx.state, send);
     if needs_queue {
         found.extend(substitute(router, from, session, send, turn));
     }
@@ -196,26 +200,28 @@ fn resolve(
 
 /// The routing type of the local or remote queue with this id, if the message's address reaches it. Artemis does not
 /// announce that of its queues; they count as anycast, so that the message gets no second queue.
-fn routing_of(router: &Router, message: &Message, id: QueueId) -> Option<RoutingType> {
-    let local = router.cx.state.queues.get(id);
+fn routing_of(
+    cx: &Context,
+    cluster: &Cluster,
+    message: &Message,
+    id: QueueId,
+) -> Option<RoutingType> {
+    let local = cx.state.queues.get(id);
     // Other nodes do not know that a subscription takes no messages at present.
     let local = local.filter(|it| it.is_open() || it.routing() == RoutingType::Anycast);
     let (address, routing) = local
-        .map(|it| (&it.address, Some(it.routing())))
+        .map(|it| (it.address_name(), Some(it.routing())))
         .or_else(|| {
-            let announced = &router.cluster.bindings.get(id)?.announced;
+            let announced = &cluster.bindings.get(id)?.announced;
             Some((&announced.address, announced.routing))
         })?;
-    reaches(&router.cx, message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
+    reaches(&cx.settings, message, address).then(|| routing.unwrap_or(RoutingType::Anycast))
 }
 
 /// The remote bindings for the ids that a third node has given its queues, and whether each id has one. Artemis does
 /// not name that node, so the first queue with the id that the address reaches is taken.
-fn bindings_of_third_node(router: &Router, message: &Message, ids: &[QueueId]) -> (Named, bool) {
-    let (bindings, address) = (
-        &router.cluster.bindings,
-        split_fqqn(&message.address).0.into(),
-    );
+fn bindings_of_third_node(cluster: &Cluster, message: &Message, ids: &[QueueId]) -> (Named, bool) {
+    let (bindings, address) = (&cluster.bindings, split_fqqn(&message.address).0.into());
     let mut found = BTreeMap::new();
     for binding in bindings.reach(&address).flat_map(|(_, it)| bindings.of(it)) {
         let theirs = QueueId(binding.announced.id);
@@ -228,12 +234,12 @@ fn bindings_of_third_node(router: &Router, message: &Message, ids: &[QueueId]) -
 }
 
 /// Whether a queue that is gone was anycast. Hind says so; for Artemis the message and the address must tell.
-fn was_anycast(cx: &Context, send: &Send) -> bool {
+fn was_anycast(state: &State, send: &Send) -> bool {
     let message = &*send.message;
     if let Some(Value::Boolean(is_anycast)) = message.properties.get(ROUTED_ANYCAST) {
         return is_anycast;
     }
-    let address = cx.state.addresses.named(split_fqqn(&message.address).0);
+    let address = state.addresses.named(split_fqqn(&message.address).0);
     match send.routing {
         Some(routing) => routing == RoutingType::Anycast,
         None => address.map_or(message.published.is_none(), |it| it.record.anycast),
@@ -242,7 +248,7 @@ fn was_anycast(cx: &Context, send: &Send) -> bool {
 
 /// A local anycast queue for the message's address, auto-created as for a send. One with consumers is preferred.
 fn substitute(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     send: &Send,
@@ -254,16 +260,16 @@ fn substitute(
         ..send.clone()
     };
     let target = router.locate(from, session, &send, turn).ok()?;
-    let cx = &router.cx;
+    let cx = &*router.cx;
     let queues = cx.state.addresses.get(target.address)?.queues.iter();
     let queues = queues.filter(|id| target.queue.is_none_or(|only| only == **id));
     let queues = queues.filter_map(|id| cx.state.queues.get(*id));
     let queues = queues.filter(|queue| takes(cx, queue, &send.message, routing, None));
-    Some(queues.min_by_key(|it| it.consumers.is_empty())?.id())
+    Some(queues.min_by_key(|it| it.consumers().is_empty())?.id())
 }
 
 /// The address of a message whose queues exist. It is missing if those are wildcard queues.
-fn address_of(router: &mut Router, message: &Message, turn: &mut Turn<'_>) -> AddressId {
+fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -> AddressId {
     let name = split_fqqn(&message.address).0;
     router.bound_address(name, turn).unwrap_or_else(|| {
         router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn)
@@ -272,7 +278,7 @@ fn address_of(router: &mut Router, message: &Message, turn: &mut Turn<'_>) -> Ad
 
 /// Routes a message that has lost its queue to the dead-letter address, or else logs that it is dropped.
 fn dead_letter(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     send: &Send,
     mut unit: Unit,
@@ -303,5 +309,5 @@ fn dead_letter(
     };
     routed.records(&mut unit);
     router.cx.commit(Some(from), &unit, true, turn);
-    router.enqueue_routed(Some(from), routed, turn);
+    routed.enqueue(router.cx, router.pages, Some(from), turn);
 }

@@ -8,8 +8,8 @@ mod bridge_id;
 mod choose;
 pub(crate) mod cluster;
 mod create_queue;
-mod delete_address;
-mod deploy;
+pub(crate) mod delete_address;
+pub(crate) mod deploy;
 mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
@@ -19,11 +19,10 @@ mod on_behalf;
 pub(crate) mod plugin_events;
 mod presence;
 mod resource;
-mod retain;
+pub(crate) mod retain;
 pub(crate) mod retroactive;
-mod routed;
-mod stamp;
-mod target;
+pub(crate) mod stamp;
+pub(crate) mod target;
 mod temporary;
 mod temporary_watch;
 pub(crate) mod undelivered;
@@ -32,14 +31,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use hind_model::address::name::split_fqqn;
+use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::AddressSettings;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
-use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
 use crate::address::divert::Diverts;
@@ -50,46 +47,63 @@ use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::{drops, note_dropped};
 use crate::notice::Notice;
 use crate::paging::PageStore;
-use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
-use crate::storage::record::{DuplicateIdRecord, Record};
+use crate::routed::{Chosen, Routed, duplicate_record, is_duplicate};
 use crate::turn::{Turn, Unit};
-use cluster::balance::{Sent, balance};
-use cluster::forward::{Forwards, named_forwards, route_forwards};
-use cluster::groups::{is_grouped, route_group};
-use deploy::Deployment;
+use advisory::Advisories;
+use choose::overflows;
+use cluster::balance::Sent;
+use cluster::forward::{Forwards, route_forwards};
+use cluster::groups::is_grouped;
+use deploy::Configured;
 use divert::Diverted;
 use fan_out::{FanOuts, is_wide};
-use named::take_named;
-use presence::Presences;
+use named::{choose_named, take_named};
+use retain::retain;
 use retroactive::RetroactiveCopy;
-use routed::{Chosen, SeenId};
-use temporary_watch::TemporaryWatch;
-
-pub(crate) use routed::Routed;
+use stamp::stamp;
 
 #[doc(hidden)]
 pub use crate::compat::routing::*;
 
 /// Routes messages to queues, and creates and deletes those queues; Artemis calls this the post office.
 ///
-/// It owns the lower layers that a send passes through, so that the subsystems above need only this one argument.
+/// The engine lends it, for one call, what every routed message may change. Creating a queue sends a notification, and a
+/// send may create a queue, so both need all of it. Code that does neither takes only the parts that it uses.
 #[derive(Debug)]
-pub(crate) struct Router {
-    pub cx: Context,
-    pub pages: PageStore,
-    pub flow: FlowControl,
-    pub purges: Purges,
+pub(crate) struct Router<'a> {
+    pub cx: &'a mut Context,
+    pub pages: &'a mut PageStore,
+    pub cluster: &'a mut Cluster,
+    pub own: &'a mut RoutingState,
+}
+
+/// What the [`Router`] keeps between calls.
+#[derive(Debug)]
+pub(crate) struct RoutingState {
+    pub diverts: Diverts,
     pub fan_outs: FanOuts,
-    pub cluster: Cluster,
-    diverts: Diverts,
+    pub advisories: Advisories,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
-    /// Addresses whose queues are being deleted, each with the client that waits for it.
-    deletions: VecDeque<(ConnectionId, AddressId)>,
-    deployment: Deployment,
-    presences: Presences,
-    temporary: TemporaryWatch,
+    configured: Configured,
+}
+
+impl RoutingState {
+    pub(crate) fn new(syntax: WildcardSyntax) -> Self {
+        Self {
+            diverts: Diverts::new(syntax),
+            fan_outs: FanOuts::default(),
+            advisories: Advisories::default(),
+            retroactive: VecDeque::new(),
+            configured: Configured::default(),
+        }
+    }
+
+    /// Whether [`Router::copy_retroactive`] has work.
+    pub(crate) fn has_retroactive_copies(&self) -> bool {
+        !self.retroactive.is_empty()
+    }
 }
 
 /// The destination of a message: an address and, for an FQQN, one of its queues.
@@ -110,27 +124,21 @@ enum Purpose {
     Placement,
 }
 
-impl Router {
-    pub(crate) fn new(cx: Context) -> Self {
-        Self {
-            diverts: Diverts::new(cx.settings.wildcard),
-            cluster: Cluster::new(cx.settings.wildcard),
-            cx,
-            pages: PageStore::default(),
-            flow: FlowControl::default(),
-            purges: Purges::default(),
-            fan_outs: FanOuts::default(),
-            retroactive: VecDeque::new(),
-            deletions: VecDeque::new(),
-            deployment: Deployment::default(),
-            presences: Presences::default(),
-            temporary: TemporaryWatch::default(),
+impl Router<'_> {
+    /// The same router for a shorter time, to be kept in a struct.
+    pub(crate) fn reborrow(&mut self) -> Router<'_> {
+        Router {
+            cx: self.cx,
+            pages: self.pages,
+            cluster: self.cluster,
+            own: self.own,
         }
     }
 
     /// Checks, routes and stores a message, atomically with the records in `unit`. A refused message is not stored.
     pub(crate) fn send_with(
         &mut self,
+        flow: &mut FlowControl,
         from: ConnectionId,
         session: SessionId,
         send: Send,
@@ -138,21 +146,24 @@ impl Router {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if let Some(packet) = send.packet
-            && is_duplicate_packet(&mut self.cx, from, packet, turn)?
+            && is_duplicate_packet(self.cx, from, packet, turn)?
         {
             return Ok(());
         }
         let target = self.target(from, session, &send, turn)?;
         if send.retain {
-            self.admit_retained(&send.message)?;
+            self.cx
+                .state
+                .retained()
+                .admit(&send.message, self.cx.settings.limits.retained_bytes)?;
         }
-        let duplicate = self.is_duplicate(&send.message);
+        let duplicate = is_duplicate(&self.cx.state, &send.message);
         let verdict = match duplicate {
             true => Verdict::Drop,
-            false => self.admit_send(from, &send, target, turn)?,
+            false => self.admit_send(flow, from, &send, target, turn)?,
         };
         if let Some(packet) = send.packet {
-            record_packet(&mut self.cx, from, packet, &mut unit);
+            record_packet(self.cx, from, packet, &mut unit);
         }
         if verdict == Verdict::Drop {
             if duplicate {
@@ -175,11 +186,11 @@ impl Router {
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let message = self.stamp(send.message, from, session, target, turn.now.wall);
+        let message = stamp(self.cx, send.message, from, session, target, turn.now.wall);
         let retained = send.retain.then(|| message.clone());
-        let can_wait = self.fan_outs.has_matches();
+        let can_wait = self.own.fan_outs.has_matches();
         let mut routed = self.route(message, target, send.routing, Some(from), turn);
-        let is_fan_out = can_wait && is_wide(&self.cx, &routed);
+        let is_fan_out = can_wait && is_wide(&self.cx.state, &routed);
         if is_fan_out {
             self.cx
                 .state
@@ -187,7 +198,7 @@ impl Router {
         }
         routed.records(&mut unit);
         if let Some(retained) = retained {
-            self.retain(routed.original(retained), &mut unit);
+            retain(self.cx, self.cluster, routed.original(retained), &mut unit);
         }
         let sync = self.cx.settings.sync_non_transactional;
         self.cx.commit(Some(from), &unit, sync, turn);
@@ -195,15 +206,11 @@ impl Router {
             self.cx.audit_sent(from, &routed.message, turn);
         }
         if is_fan_out {
-            self.fan_outs.begin_enqueuing(&self.cx, from, &mut routed);
+            self.own
+                .fan_outs
+                .begin_enqueuing(self.cx, from, &mut routed);
         }
-        self.enqueue_routed(Some(from), routed, turn);
-    }
-
-    /// Whether the message's duplicate id is in the cache of its address.
-    pub(crate) fn is_duplicate(&self, message: &Message) -> bool {
-        checked_duplicate_id(message)
-            .is_some_and(|id| self.cx.state.duplicates.contains(address_of(message), &id))
+        routed.enqueue(self.cx, self.pages, Some(from), turn);
     }
 
     /// Assigns an id to a message and selects its queues. Without any, `send-to-dla-on-no-route` applies.
@@ -223,7 +230,7 @@ impl Router {
         }
         let address = self.cx.state.addresses.get(target.address);
         if address.is_some_and(|address| address.settings.send_to_dla_on_no_route)
-            && !drops(&self.cx, &self.pages, target.address)
+            && !drops(self.cx, self.pages, target.address)
             && let Some(dead) = self.dead_letter_of(&routed.message, target.address, turn)
         {
             let duplicate = routed.duplicate;
@@ -278,7 +285,7 @@ impl Router {
         turn: &mut Turn<'_>,
     ) -> Routed {
         let matches = match purpose {
-            Purpose::Send => self.fan_outs.take_matches(from, &message),
+            Purpose::Send => self.own.fan_outs.take_matches(from, &message),
             Purpose::Undelivered | Purpose::Placement => None,
         };
         let id = self.cx.new_id(turn);
@@ -287,7 +294,7 @@ impl Router {
         if let Some(address) = self.cx.state.addresses.get(target.address) {
             limit_expiration(own, &address.settings, turn.now.wall);
         }
-        let duplicate = self.duplicate_record(own);
+        let duplicate = duplicate_record(&self.cx.settings, own);
         let named = take_named(own).filter(|_| target.queue.is_none());
         let scheduled = message.properties.get(properties::SCHEDULED_DELIVERY);
         let scheduled = scheduled
@@ -296,21 +303,21 @@ impl Router {
             .unwrap_or(0);
         let mut diverted = Diverted::default();
         let is_placed = named.is_some() || purpose == Purpose::Placement && target.queue.is_some();
-        if !self.diverts.is_empty() && !is_placed {
+        if !self.own.diverts.is_empty() && !is_placed {
             diverted = self.divert(&message, target, routing, from, turn);
         }
         let overflows = purpose == Purpose::Send
             && !diverted.exclusive
-            && self.overflows(target, diverted.applies);
+            && overflows(self.cx, self.pages, self.cluster, target, diverted.applies);
         let mut chosen = match (diverted.exclusive, &named) {
             (true, _) => Chosen::default(),
             (false, Some(named)) if !overflows => {
-                self.choose_named(&message, target.address, named)
+                choose_named(self.cx, &message, target.address, named)
             }
             (false, Some(_)) => Chosen::default(),
             (false, None) => self.choose(&message, target, routing, from, overflows, matches),
         };
-        let has_group = is_grouped(self, &message);
+        let has_group = is_grouped(&self.cx.settings, &message);
         if (has_group || !self.cluster.bindings.is_empty()) && !diverted.exclusive {
             let sent = Sent {
                 message: &message,
@@ -320,24 +327,29 @@ impl Router {
                 overflows,
             };
             let forwards = match (&named, purpose) {
-                (Some(named), _) => named_forwards(self, &message, named),
+                (Some(named), _) => self
+                    .cluster
+                    .named_forwards(&self.cx.settings, &message, named),
                 (None, Purpose::Placement) => Forwards::default(),
-                (None, _) if has_group => route_group(self, sent, &mut chosen, turn),
-                (None, _) => balance(self, sent, &mut chosen),
+                (None, _) if has_group => {
+                    self.cluster
+                        .route_group(self.cx, self.pages, sent, &mut chosen, turn)
+                }
+                (None, _) => self.cluster.balance(self.cx, self.pages, sent, &mut chosen),
             };
             route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);
         }
         if overflows {
             let fill = self.cx.fill(target.address);
-            note_dropped(&mut self.cx, target.address, Some(fill), turn);
+            note_dropped(self.cx, target.address, Some(fill), turn);
         } else if chosen.is_empty() && diverted.copies.is_empty() {
             let is_published = message.published.is_some();
-            self.note_unrouted(target.address, routing, is_published, turn);
+            note_unrouted(self.cx, target.address, routing, is_published, turn);
         } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
         Routed {
-            paged: self.take_paged(&mut chosen, turn),
+            paged: chosen.take_paged(self.cx, turn),
             message,
             logged: chosen.logged,
             volatile: chosen.volatile,
@@ -346,133 +358,31 @@ impl Router {
             diverted: diverted.copies,
         }
     }
-
-    /// Assigns an id to a message and routes it to exactly these queues, without filters or diverts.
-    pub(crate) fn route_onto(
-        &mut self,
-        mut message: Message,
-        queues: &[QueueId],
-        scheduled: u64,
-        turn: &mut Turn<'_>,
-    ) -> Routed {
-        message.id = MessageId(self.cx.new_id(turn));
-        let mut chosen = Chosen::default();
-        let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
-        queues.for_each(|queue| chosen.add(queue, &message));
-        Routed {
-            duplicate: self.duplicate_record(&message),
-            paged: self.take_paged(&mut chosen, turn),
-            message: Arc::new(message),
-            logged: chosen.logged,
-            volatile: chosen.volatile,
-            scheduled,
-            diverted: Vec::new(),
-        }
-    }
-
-    /// The message's duplicate id, if it has one that counts.
-    fn duplicate_record(&self, message: &Message) -> Option<SeenId> {
-        let record = DuplicateIdRecord {
-            id: checked_duplicate_id(message)?,
-            address: address_of(message).into(),
-            sequence: message.id.0,
-        };
-        let is_journalled = self.cx.settings.persist_id_cache;
-        Some(SeenId {
-            record,
-            is_journalled,
-        })
-    }
-
-    /// Completes a send after [`Routed::records`] were committed: adds the message to its pages and volatile queues, and
-    /// makes it deliverable once its producer's records are durable.
-    pub(crate) fn enqueue_routed(
-        &mut self,
-        from: Option<ConnectionId>,
-        routed: Routed,
-        turn: &mut Turn<'_>,
-    ) {
-        let position = match from {
-            Some(from) => self.cx.last_position(from),
-            None => turn.storage.appended(),
-        };
-        let id = routed.message.id;
-        for paged in &routed.paged {
-            self.put_in_page(from, &routed, paged, position, turn);
-        }
-        let mut volatile = routed.volatile;
-        if routed.scheduled == 0 && self.cx.gate.is_open(position) {
-            volatile.retain(|queue| !self.deliver_directly(*queue, &routed.message, turn));
-        }
-        for queue in &volatile {
-            self.cx
-                .state
-                .put_on(*queue, &routed.message, 0, routed.scheduled);
-        }
-        for queue in routed.logged.into_iter().chain(volatile) {
-            let found = self.cx.state.queues.get_mut(queue);
-            if let Some(entry) = found.and_then(|queue| queue.entry_mut(id)) {
-                entry.origin = from.unwrap_or_default();
-            }
-            self.cx.enqueue(from, queue, id, position, turn.now);
-        }
-        if let Some(seen) = routed.duplicate.filter(|it| !it.is_journalled) {
-            let record = Record::DuplicateId(seen.record);
-            self.cx.state.apply(&record, turn.storage.live());
-        }
-        for copy in routed.diverted {
-            self.enqueue_routed(from, copy, turn);
-        }
-    }
-
-    /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
-    /// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
-    /// deleted temporary topic is among the last.
-    pub(crate) fn note_unrouted(
-        &mut self,
-        id: AddressId,
-        routing: Option<RoutingType>,
-        is_published: bool,
-        turn: &mut Turn<'_>,
-    ) {
-        let Some(address) = self.cx.state.addresses.get_mut(id) else {
-            return;
-        };
-        address.unrouted += 1;
-        address.last_unrouted = Some((turn.now.wall, routing));
-        let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
-        let is_notification =
-            address.record.name == self.cx.settings.management.notification_address;
-        let is_expected = is_published || is_topic || is_notification || address.record.temporary;
-        if address.unrouted == 1 && !is_expected {
-            turn.notices.push(Notice::Unrouted {
-                address: address.record.name.clone(),
-            });
-        }
-    }
 }
 
-/// The address a message was sent to, without the queue of an FQQN.
-fn address_of(message: &Message) -> &str {
-    split_fqqn(&message.address).0
-}
-
-/// The duplicate id a message carries, as bytes.
-pub(crate) fn duplicate_id(message: &Message) -> Option<Bytes> {
-    if message.properties.is_empty() {
-        return None;
+/// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
+/// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
+/// deleted temporary topic is among the last.
+pub(crate) fn note_unrouted(
+    cx: &mut Context,
+    id: AddressId,
+    routing: Option<RoutingType>,
+    is_published: bool,
+    turn: &mut Turn<'_>,
+) {
+    let Some(address) = cx.state.addresses.get_mut(id) else {
+        return;
+    };
+    address.unrouted += 1;
+    address.last_unrouted = Some((turn.now.wall, routing));
+    let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
+    let is_notification = address.record.name == cx.settings.management.notification_address;
+    let is_expected = is_published || is_topic || is_notification || address.record.temporary;
+    if address.unrouted == 1 && !is_expected {
+        turn.notices.push(Notice::Unrouted {
+            address: address.record.name.clone(),
+        });
     }
-    match message.properties.get(properties::DUPLICATE_ID)? {
-        Value::Bytes(bytes) => Some(Bytes::copy_from_slice(bytes)),
-        Value::Null => None,
-        other => Some(Bytes::copy_from_slice(other.to_text().as_bytes())),
-    }
-}
-
-/// The producer's duplicate id, unless a bridge has added its own. As in Artemis, only that one counts then.
-fn checked_duplicate_id(message: &Message) -> Option<Bytes> {
-    let of_bridge = || message.properties.get(properties::BRIDGE_DUPLICATE_ID);
-    duplicate_id(message).filter(|_| !matches!(of_bridge(), Some(Value::Bytes(_))))
 }
 
 /// Applies the expiry settings of an address. `expiry-delay` overrides `min-expiry-delay` and `max-expiry-delay` (manual,

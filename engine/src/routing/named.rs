@@ -10,35 +10,34 @@ use hind_model::message::Message;
 use hind_model::message::properties::{ROUTE_TO, Value, is_forwarding_header};
 use smallvec::SmallVec;
 
-use super::{Chosen, Router};
 use crate::context::Context;
+use crate::routed::Chosen;
+use crate::settings::ClusteredSettings;
 
 /// The queue ids in a [`ROUTE_TO`] property.
 pub(crate) type Named = SmallVec<[QueueId; 4]>;
 
-impl Router {
-    /// Selects the named queues that the address reaches. As in Artemis, their filters do not apply.
-    pub(super) fn choose_named(
-        &self,
-        message: &Message,
-        address: AddressId,
-        named: &[QueueId],
-    ) -> Chosen {
-        let mut chosen = Chosen::default();
-        let queues = named.iter().filter_map(|id| self.cx.state.queues.get(*id));
-        for queue in queues {
-            if queue.address_id() == address || reaches(&self.cx, message, &queue.address) {
-                chosen.add(queue, message);
-            }
+/// Selects the named queues that the address reaches. As in Artemis, their filters do not apply.
+pub(super) fn choose_named(
+    cx: &Context,
+    message: &Message,
+    address: AddressId,
+    named: &[QueueId],
+) -> Chosen {
+    let mut chosen = Chosen::default();
+    let queues = named.iter().filter_map(|id| cx.state.queues.get(*id));
+    for queue in queues {
+        if queue.address_id() == address || reaches(&cx.settings, message, queue.address_name()) {
+            chosen.add(queue, message);
         }
-        chosen
     }
+    chosen
 }
 
 /// Whether `address` is the message's, or a wildcard address that matches it.
-pub(super) fn reaches(cx: &Context, message: &Message, address: &str) -> bool {
+pub(super) fn reaches(settings: &ClusteredSettings, message: &Message, address: &str) -> bool {
     let sent_to = split_fqqn(&message.address).0;
-    address == sent_to || cx.settings.wildcard.matches(address, sent_to)
+    address == sent_to || settings.wildcard.matches(address, sent_to)
 }
 
 /// The distinct queue ids in a property, if the message has it.

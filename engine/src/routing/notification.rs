@@ -7,12 +7,12 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
-use super::cluster::outbound::{announce_consumer, cluster_name, routing_name, selector_of};
-use super::cluster::redistribute::note_local_change;
 use super::{Router, Target};
 use crate::audit::AuditLogger;
 use crate::cluster::notification::{CONSUMER_CLOSED, CONSUMER_CREATED, TYPE};
+use crate::cluster::outbound::{cluster_name, routing_name, selector_of};
 use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
@@ -23,7 +23,7 @@ pub(crate) const FACTORY: &str =
     "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 
-impl Router {
+impl Router<'_> {
     /// Sends `BINDING_ADDED` after a queue was created, or `BINDING_REMOVED` before it is deleted.
     pub(super) fn notify_of_binding(&mut self, id: QueueId, added: bool, turn: &mut Turn<'_>) {
         let (Some(to), Some(queue)) =
@@ -31,12 +31,12 @@ impl Router {
         else {
             return;
         };
-        let mut properties = self.queue_properties(queue, &queue.record.filter);
+        let mut properties = queue_properties(self.cx, queue, &queue.record().filter);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_Binding_ID", Value::Long(number));
         if added {
             properties.push("_AMQ_Binding_Type", Value::Int(0));
-        } else if queue.record.filter.is_empty() {
+        } else if queue.record().filter.is_empty() {
             properties.push("_AMQ_FilterString", Value::Null);
         }
         let kind = if added {
@@ -55,14 +55,15 @@ impl Router {
         consumer: Option<&Consumer>,
         turn: &mut Turn<'_>,
     ) {
-        note_local_change(self, queue, consumer.is_some());
+        self.cluster.note_local_change(queue, consumer.is_some());
         let to = self.cx.notification_address();
         let is_wanted = to.is_some() || !self.cluster.feeds.is_empty();
         let Some(queue) = self.cx.state.queues.get(queue).filter(|_| is_wanted) else {
             return;
         };
         let is_new = consumer.is_none();
-        let Some(consumer) = consumer.or_else(|| Some(queue.consumers.get(&(client, id))?)) else {
+        let Some(consumer) = consumer.or_else(|| Some(queue.consumers().get(&(client, id))?))
+        else {
             return;
         };
         let kind = if is_new {
@@ -72,18 +73,21 @@ impl Router {
         };
         let (queue_id, selector) = (queue.id(), selector_of(consumer));
         let Some(to) = to else {
-            return announce_consumer(self, queue_id, kind, &selector, turn);
+            return self
+                .cluster
+                .announce_consumer(self.cx, self.pages, queue_id, kind, &selector, turn);
         };
-        let mut properties = self.queue_properties(queue, &selector);
-        let count = i32::try_from(queue.consumers.len()).unwrap_or(i32::MAX);
+        let mut properties = queue_properties(self.cx, queue, &selector);
+        let count = i32::try_from(queue.consumers().len()).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
         properties.push("_AMQ_ConsumerName", Value::Long(number));
-        self.add_client_properties(client, consumer.session, &mut properties);
+        add_client_properties(self.cx, client, consumer.session, &mut properties);
         if is_new {
             properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
         }
-        announce_consumer(self, queue_id, kind, &selector, turn);
+        self.cluster
+            .announce_consumer(self.cx, self.pages, queue_id, kind, &selector, turn);
         self.notify(to, kind, properties, turn);
     }
 
@@ -107,7 +111,7 @@ impl Router {
         let connection = self.cx.clients.get(client);
         let protocol = connection.map_or("", |it| it.facts.protocol);
         properties.push("_AMQ_Protocol_Name", Value::Text(protocol));
-        self.add_client_properties(client, session, &mut properties);
+        add_client_properties(self.cx, client, session, &mut properties);
         let kind = if opened {
             "SESSION_CREATED"
         } else {
@@ -208,54 +212,18 @@ impl Router {
         ) else {
             return;
         };
-        let Some(consumer) = queue.consumers.get(&(client, id)) else {
+        let Some(consumer) = queue.consumers().get(&(client, id)) else {
             return;
         };
-        let count = i32::try_from(queue.consumers.len()).unwrap_or(i32::MAX);
+        let count = i32::try_from(queue.consumers().len()).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         let mut properties = PropertiesBuilder::default();
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
-        properties.push("_AMQ_Address", Value::Text(&queue.address));
+        properties.push("_AMQ_Address", Value::Text(queue.address_name()));
         properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
         properties.push("_AMQ_ConsumerName", Value::Long(number));
-        self.add_client_properties(client, consumer.session, &mut properties);
+        add_client_properties(self.cx, client, consumer.session, &mut properties);
         self.notify(to, "CONSUMER_SLOW", properties, turn);
-    }
-
-    /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
-    fn queue_properties(&self, queue: &Queue, filter: &str) -> PropertiesBuilder {
-        let mut properties = PropertiesBuilder::default();
-        let cluster_name = cluster_name(&self.cx, queue);
-        properties.push("_AMQ_Address", Value::Text(&queue.address));
-        properties.push("_AMQ_RoutingName", Value::Text(routing_name(queue)));
-        properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
-        properties.push("_AMQ_Distance", Value::Int(0));
-        if !filter.is_empty() {
-            properties.push("_AMQ_FilterString", Value::Text(filter));
-        }
-        properties
-    }
-
-    fn add_client_properties(
-        &self,
-        client: ConnectionId,
-        id: SessionId,
-        properties: &mut PropertiesBuilder,
-    ) {
-        let Some(of) = self.cx.clients.get(client) else {
-            return;
-        };
-        let name = format!("{client}-{id}");
-        properties.push("_AMQ_SessionName", Value::Text(&name));
-        properties.push("_AMQ_RemoteAddress", Value::Text(&of.facts.remote()));
-        if let Some(session) = of.sessions.get(&id) {
-            let user = Value::Text(&session.identity.user);
-            properties.push("_AMQ_User", user);
-            properties.push("_AMQ_ValidatedUser", user);
-            if let Some(client_id) = &session.client_id {
-                properties.push("_AMQ_Client_ID", Value::Text(client_id));
-            }
-        }
     }
 
     pub(super) fn notify(
@@ -282,6 +250,42 @@ impl Router {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         self.cx.commit(None, &unit, false, turn);
-        self.enqueue_routed(None, routed, turn);
+        routed.enqueue(self.cx, self.pages, None, turn);
+    }
+}
+
+/// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
+fn queue_properties(cx: &Context, queue: &Queue, filter: &str) -> PropertiesBuilder {
+    let mut properties = PropertiesBuilder::default();
+    let cluster_name = cluster_name(cx, queue);
+    properties.push("_AMQ_Address", Value::Text(queue.address_name()));
+    properties.push("_AMQ_RoutingName", Value::Text(routing_name(queue)));
+    properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
+    properties.push("_AMQ_Distance", Value::Int(0));
+    if !filter.is_empty() {
+        properties.push("_AMQ_FilterString", Value::Text(filter));
+    }
+    properties
+}
+
+fn add_client_properties(
+    cx: &Context,
+    client: ConnectionId,
+    id: SessionId,
+    properties: &mut PropertiesBuilder,
+) {
+    let Some(of) = cx.clients.get(client) else {
+        return;
+    };
+    let name = format!("{client}-{id}");
+    properties.push("_AMQ_SessionName", Value::Text(&name));
+    properties.push("_AMQ_RemoteAddress", Value::Text(&of.facts.remote()));
+    if let Some(session) = of.sessions.get(&id) {
+        let user = Value::Text(&session.identity.user);
+        properties.push("_AMQ_User", user);
+        properties.push("_AMQ_ValidatedUser", user);
+        if let Some(client_id) = &session.client_id {
+            properties.push("_AMQ_Client_ID", Value::Text(client_id));
+        }
     }
 }

@@ -9,7 +9,7 @@ use crate::session::{Client, Session};
 const EXECUTOR: ConnectionId = ConnectionId(u64::MAX);
 const SESSION: SessionId = SessionId(0);
 
-impl Router {
+impl Router<'_> {
     /// Runs `act` on a temporary internal connection that has only this session.
     pub(crate) fn on_behalf<T>(
         &mut self,

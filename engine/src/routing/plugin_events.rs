@@ -10,9 +10,10 @@ use hind_model::settings::PluginOption::{
 };
 
 use super::Router;
-use super::undelivered::Cause;
+use super::undelivered::{Cause, undelivered_settings};
 use crate::cluster::notification::TYPE;
 use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
 use crate::queue::Queue;
 use crate::storage::record::AddressRecord;
 use crate::turn::Turn;
@@ -22,7 +23,7 @@ const REPORTING: u64 = 16;
 
 /// Reports a connection after it has opened, or before it is removed.
 pub(crate) fn report_connection(
-    router: &mut Router,
+    router: &mut Router<'_>,
     id: ConnectionId,
     opened: bool,
     turn: &mut Turn<'_>,
@@ -32,7 +33,7 @@ pub(crate) fn report_connection(
     }
     router.cx.log_connection(id, opened, turn);
     let (Some(to), Some(client)) = (
-        notified(router, NotifyConnections),
+        notified(router.cx, NotifyConnections),
         router.cx.clients.get(id),
     ) else {
         return;
@@ -51,12 +52,12 @@ pub(crate) fn report_connection(
 
 /// Reports an address that has been added or removed.
 pub(super) fn report_address(
-    router: &mut Router,
+    router: &mut Router<'_>,
     address: &AddressRecord,
     added: bool,
     turn: &mut Turn<'_>,
 ) {
-    let Some(to) = notified(router, NotifyAddresses) else {
+    let Some(to) = notified(router.cx, NotifyAddresses) else {
         return;
     };
     let mut properties = PropertiesBuilder::default();
@@ -72,7 +73,7 @@ pub(super) fn report_address(
 
 /// Reports the delivery of a message to a consumer.
 pub(crate) fn report_delivery(
-    router: &mut Router,
+    router: &mut Router<'_>,
     queue: QueueId,
     to: ConsumerKey,
     message: &Message,
@@ -85,7 +86,7 @@ pub(crate) fn report_delivery(
     };
     router.cx.log_delivered(queue, to, message.id, turn);
     if let Some((address, mut properties)) =
-        message_notification(router, NotifyDelivered, queue, message)
+        message_notification(router.cx, NotifyDelivered, queue, message)
     {
         properties.push("_AMQ_ConsumerName", Value::Long(to.1.0.cast_signed()));
         router.notify(address, "MESSAGE_DELIVERED", properties, turn);
@@ -94,7 +95,7 @@ pub(crate) fn report_delivery(
 
 /// Reports an expired message, before it leaves its queue.
 pub(crate) fn report_expiry(
-    router: &mut Router,
+    router: &mut Router<'_>,
     queue: QueueId,
     id: MessageId,
     turn: &mut Turn<'_>,
@@ -103,37 +104,37 @@ pub(crate) fn report_expiry(
     let Some((queue, entry)) = queue.and_then(|queue| Some((queue, queue.entry(id)?))) else {
         return;
     };
-    let settings = router.undelivered_settings(queue, &entry.message, Cause::Expired);
+    let settings = undelivered_settings(router.cx, queue, &entry.message, Cause::Expired);
     router
         .cx
         .log_expired(&entry.message, Cause::Expired.address(&settings), turn);
     if let Some((address, properties)) =
-        message_notification(router, NotifyExpired, queue, &entry.message)
+        message_notification(router.cx, NotifyExpired, queue, &entry.message)
     {
         router.notify(address, "MESSAGE_EXPIRED", properties, turn);
     }
 }
 
 /// The notification address, if the option is on and the address has a queue.
-fn notified(router: &Router, option: PluginOption) -> Option<AddressId> {
-    let is_on = router.cx.plugins.has(option);
-    is_on.then(|| router.cx.notification_address()).flatten()
+fn notified(cx: &Context, option: PluginOption) -> Option<AddressId> {
+    let is_on = cx.plugins.has(option);
+    is_on.then(|| cx.notification_address()).flatten()
 }
 
 /// The address and common properties of a notification about a message. `None` for a message that is a notification
 /// itself, wherever a divert or wildcard has taken it: each one would cause the next.
 fn message_notification(
-    router: &Router,
+    cx: &Context,
     option: PluginOption,
     queue: &Queue,
     message: &Message,
 ) -> Option<(AddressId, PropertiesBuilder)> {
-    let to = notified(router, option)?;
+    let to = notified(cx, option)?;
     if queue.address_id() == to || message.properties.get(TYPE).is_some() {
         return None;
     }
     let mut properties = PropertiesBuilder::default();
-    properties.push("_AMQ_Address", Value::Text(&queue.address));
+    properties.push("_AMQ_Address", Value::Text(queue.address_name()));
     push_routing_type(&mut properties, queue.routing() == RoutingType::Anycast);
     properties.push("_AMQ_RoutingName", Value::Text(queue.name()));
     properties.push("_AMQ_Message_ID", Value::Long(message.id.0.cast_signed()));

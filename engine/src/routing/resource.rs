@@ -14,14 +14,20 @@ use hind_model::message::{Body, Kind, Message};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
-use super::cluster::remote_address::{remote_address, remote_temporary};
+use super::bindings::check_new_binding;
+use super::cluster::remote_address::remote_temporary;
+use super::delete_address::AddressDeletions;
+use super::target::{is_management_request, lacks_queue};
+use crate::cluster::Cluster;
+use crate::context::Context;
 use crate::queue::Queue;
 use crate::turn::Turn;
 
-impl Router {
+impl Router<'_> {
     /// Handles a command that queries or changes an address or queue. As in Artemis, a query needs no permission.
     pub(crate) fn resource(
         &mut self,
+        deletions: &mut AddressDeletions,
         from: ConnectionId,
         session: SessionId,
         command: &ResourceCommand,
@@ -44,15 +50,15 @@ impl Router {
                 self.delete_queue_of(from, session, queue, turn)
             }
             ResourceCommand::DeleteAddress { address } => {
-                self.delete_address_of(from, session, address, turn)
+                self.delete_address_of(deletions, from, session, address, turn)
             }
             ResourceCommand::QueryQueue { queue } => {
-                let answer = Answer::Queue(self.queue_facts(queue));
+                let answer = Answer::Queue(queue_facts(self.cx, self.cluster, queue));
                 let event = Event::Answer(ticket, Box::new(answer));
                 return self.cx.send_event(from, event, turn);
             }
             ResourceCommand::QueryAddress { address } => {
-                let answer = Answer::Address(self.address_facts(address));
+                let answer = Answer::Address(address_facts(self.cx, self.cluster, address));
                 let event = Event::Answer(ticket, Box::new(answer));
                 return self.cx.send_event(from, event, turn);
             }
@@ -77,13 +83,15 @@ impl Router {
             upload: None,
             ticket: None,
         };
-        if self.is_management_request(&probe) {
+        if is_management_request(&self.cx.settings, &probe) {
             // The management address stores no messages, so it needs no queue.
             return Ok(());
         }
         let target = self.target(from, session, &probe, turn)?;
         // Unlike a send, an attach is refused in spite of `send-to-dla-on-no-route`, as in Artemis.
-        if self.lacks_queue(target, routing) && self.diverts().of(address).is_empty() {
+        if lacks_queue(&mut self.cx.state, self.cluster, target, routing)
+            && self.own.diverts.of(address).is_empty()
+        {
             return Err(Refusal::AddressMissing(Arc::clone(address)));
         }
         Ok(())
@@ -100,7 +108,7 @@ impl Router {
     ) -> Result<(), Refusal> {
         self.cx
             .authorize(from, session, Permission::CreateAddress, name)?;
-        self.check_new_binding(name)?;
+        check_new_binding(self.cx, name)?;
         let exists = self.cx.state.addresses.named(name).is_some();
         let default = [self.cx.settings_for(name).default_address_routing_type];
         let routing = match routing {
@@ -114,82 +122,82 @@ impl Router {
         }
         Ok(())
     }
+}
 
-    fn queue_facts(&self, asked: &Arc<str>) -> QueueFacts {
-        let (address, name) = split_fqqn(asked);
-        if let Some(queue) = self.cx.state.queues.named(name.unwrap_or(address)) {
-            return self.facts_of(queue);
-        }
-        let settings = self.cx.settings_for(address);
-        // A JMS client that replies to a temporary queue of another node would otherwise create one of that name here.
-        let remote =
-            remote_temporary(&self.cluster, asked).filter(|it| self.cluster.is_reachable(it));
-        let remote = remote.and_then(|it| it.announced.routing);
-        // A JMS producer of management requests would otherwise create a queue, for which it may lack the permission.
-        let is_management = *asked == self.cx.settings.management.address;
-        QueueFacts {
-            exists: remote.is_some() || is_management,
-            name: name.map_or_else(|| asked.clone(), Into::into),
-            address: address.into(),
-            routing: remote.unwrap_or(settings.default_queue_routing_type),
-            filter: "".into(),
-            durable: remote.is_none(),
-            temporary: remote.is_some(),
-            auto_created: false,
-            configured: false,
-            consumers: 0,
-            messages: 0,
-            options: QueueOptionsOverrides::default().resolve(&settings),
-            settings,
-        }
+fn queue_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts {
+    let (address, name) = split_fqqn(asked);
+    if let Some(queue) = cx.state.queues.named(name.unwrap_or(address)) {
+        return facts_of(cx, queue);
     }
-
-    fn facts_of(&self, queue: &Queue) -> QueueFacts {
-        QueueFacts {
-            exists: true,
-            name: queue.name().clone(),
-            address: queue.address.clone(),
-            routing: queue.routing(),
-            filter: queue.record.filter.clone(),
-            durable: queue.durable,
-            temporary: queue.temporary || queue.owner.is_some(),
-            auto_created: queue.record.auto_created,
-            configured: queue.configured,
-            consumers: queue.consumers.len() as u64,
-            messages: self.cx.state.message_count(queue.id()),
-            options: queue.options.clone(),
-            settings: self.cx.settings_for(&queue.address),
-        }
+    let settings = cx.settings_for(address);
+    // A JMS client that replies to a temporary queue of another node would otherwise create one of that name here.
+    let remote = remote_temporary(cluster, asked).filter(|it| cluster.is_reachable(it));
+    let remote = remote.and_then(|it| it.announced.routing);
+    // A JMS producer of management requests would otherwise create a queue, for which it may lack the permission.
+    let is_management = *asked == cx.settings.management.address;
+    QueueFacts {
+        exists: remote.is_some() || is_management,
+        name: name.map_or_else(|| asked.clone(), Into::into),
+        address: address.into(),
+        routing: remote.unwrap_or(settings.default_queue_routing_type),
+        filter: "".into(),
+        durable: remote.is_none(),
+        temporary: remote.is_some(),
+        auto_created: false,
+        configured: false,
+        consumers: 0,
+        messages: 0,
+        options: QueueOptionsOverrides::default().resolve(&settings),
+        settings,
     }
+}
 
-    fn address_facts(&self, asked: &Arc<str>) -> AddressFacts {
-        let (name, _) = split_fqqn(asked);
-        let address = self.cx.state.addresses.named(name);
-        let mut queues: BTreeSet<QueueId> = BTreeSet::new();
-        queues.extend(address.into_iter().flat_map(|address| &address.queues));
-        if self.cx.settings.wildcard.is_wildcard(name) {
-            let matching = self.cx.state.addresses.iter();
-            let matching =
-                matching.filter(|one| self.cx.settings.wildcard.matches(name, &one.record.name));
-            queues.extend(matching.flat_map(|address| &address.queues));
-        }
-        let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
-        // JMS clients query an address before they send to it. The management address accepts requests without existing.
-        let is_management = *name == *self.cx.settings.management.address;
-        let routing = match (is_management, address) {
-            (true, _) => Some(vec![RoutingType::Multicast, RoutingType::Anycast]),
-            (false, Some(address)) => Some(address.routing_types()),
-            (false, None) => remote_address(self, asked).map(|remote| remote.routing),
-        };
-        let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
-        if remote_temporary(&self.cluster, asked).is_some() && !queues.contains(asked) {
-            queues.push(asked.clone());
-        }
-        AddressFacts {
-            exists: routing.is_some(),
-            routing: routing.unwrap_or_default(),
-            queues,
-            settings: self.cx.settings_for(name),
-        }
+fn facts_of(cx: &Context, queue: &Queue) -> QueueFacts {
+    QueueFacts {
+        exists: true,
+        name: queue.name().clone(),
+        address: queue.address_name().clone(),
+        routing: queue.routing(),
+        filter: queue.record().filter.clone(),
+        durable: queue.is_durable(),
+        temporary: queue.is_temporary() || queue.owner().is_some(),
+        auto_created: queue.record().auto_created,
+        configured: queue.is_configured(),
+        consumers: queue.consumers().len() as u64,
+        messages: cx.state.message_count(queue.id()),
+        options: queue.options().clone(),
+        settings: cx.settings_for(queue.address_name()),
+    }
+}
+
+fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
+    let (name, _) = split_fqqn(asked);
+    let address = cx.state.addresses.named(name);
+    let mut queues: BTreeSet<QueueId> = BTreeSet::new();
+    queues.extend(address.into_iter().flat_map(|address| &address.queues));
+    if cx.settings.wildcard.is_wildcard(name) {
+        let matching = cx.state.addresses.iter();
+        let matching = matching.filter(|one| cx.settings.wildcard.matches(name, &one.record.name));
+        queues.extend(matching.flat_map(|address| &address.queues));
+    }
+    let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
+    // JMS clients query an address before they send to it. The management address accepts requests without existing.
+    let is_management = *name == *cx.settings.management.address;
+    let routing = match (is_management, address) {
+        (true, _) => Some(vec![RoutingType::Multicast, RoutingType::Anycast]),
+        (false, Some(address)) => Some(address.routing_types()),
+        (false, None) => cluster
+            .remote_address(cx, asked)
+            .map(|remote| remote.routing),
+    };
+    let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
+    if remote_temporary(cluster, asked).is_some() && !queues.contains(asked) {
+        queues.push(asked.clone());
+    }
+    AddressFacts {
+        exists: routing.is_some(),
+        routing: routing.unwrap_or_default(),
+        queues,
+        settings: cx.settings_for(name),
     }
 }

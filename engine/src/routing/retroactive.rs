@@ -64,12 +64,7 @@ impl Names {
     }
 }
 
-impl Router {
-    /// Whether a new queue is still to receive messages of its retroactive address.
-    pub(crate) fn has_retroactive_copies(&self) -> bool {
-        !self.retroactive.is_empty()
-    }
-
+impl Router<'_> {
     /// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
     pub(crate) fn deploy_retroactive(&mut self, id: AddressId, turn: &mut Turn<'_>) {
         let Some(address) = self.cx.state.addresses.get(id) else {
@@ -83,7 +78,7 @@ impl Router {
         let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
         let both = [RoutingType::Anycast, RoutingType::Multicast];
         let address = self.ensure_address(None, &names.address, &both, false, turn);
-        self.deployment.addresses.insert(address);
+        self.own.configured.addresses.insert(address);
         if let Some(address) = self.cx.state.addresses.get_mut(address) {
             address.configured = true;
         }
@@ -100,7 +95,9 @@ impl Router {
             headers: Vec::new(),
             routing_name: None,
         };
-        self.create_divert(divert)
+        self.own
+            .diverts
+            .create(divert)
             .expect("an empty filter is valid");
     }
 
@@ -125,7 +122,7 @@ impl Router {
                     ..QueueUpdate::default()
                 };
                 // The queue has no consumers, so the update cannot be refused.
-                let _ = update_queue(&mut self.cx, id, update, turn);
+                let _ = update_queue(self.cx, id, update, turn);
                 id
             }
             None => {
@@ -143,9 +140,9 @@ impl Router {
                 self.create_queue(None, new, turn)
             }
         };
-        self.deployment.queues.insert(id);
+        self.own.configured.queues.insert(id);
         if let Some(queue) = self.cx.state.queues.get_mut(id) {
-            queue.configured = true;
+            queue.set_configured(true);
         }
     }
 
@@ -154,7 +151,7 @@ impl Router {
         let Some(queue) = self.cx.state.queues.get(id) else {
             return;
         };
-        let (address, name) = (queue.address_id(), queue.address.clone());
+        let (address, name) = (queue.address_id(), queue.address_name().clone());
         let settings = self.cx.state.addresses.get(address);
         let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
         if !keeps || name.starts_with(PREFIX) {
@@ -168,7 +165,7 @@ impl Router {
         }
         let messages = kept.iter().map(|(_, entry)| entry.message.clone());
         let messages = messages.collect();
-        self.retroactive.push_back(RetroactiveCopy {
+        self.own.retroactive.push_back(RetroactiveCopy {
             queue: id,
             messages,
         });
@@ -177,7 +174,7 @@ impl Router {
 
     /// Copies the next portion of retroactive messages to one queue, so that a long backlog does not stall the turn.
     pub(crate) fn copy_retroactive(&mut self, turn: &mut Turn<'_>) {
-        let Some(mut kept) = self.retroactive.pop_front() else {
+        let Some(mut kept) = self.own.retroactive.pop_front() else {
             return;
         };
         let portion = kept.messages.len().min(PORTION);
@@ -185,7 +182,7 @@ impl Router {
             let Some(queue) = self.cx.state.queues.get(kept.queue) else {
                 return;
             };
-            let (address, message) = (queue.address_id(), as_sent(&message, &queue.address));
+            let (address, message) = (queue.address_id(), as_sent(&message, queue.address_name()));
             if !queue.accepts(&message, || None) {
                 continue;
             }
@@ -194,17 +191,17 @@ impl Router {
             let mut unit = Unit::new();
             routed.records(&mut unit);
             self.cx.commit(None, &unit, false, turn);
-            self.enqueue_routed(None, routed, turn);
+            routed.enqueue(self.cx, self.pages, None, turn);
         }
         if !kept.messages.is_empty() {
-            self.retroactive.push_back(kept);
+            self.own.retroactive.push_back(kept);
         }
     }
 
     /// Deletes the internal resources of a deleted retroactive address.
     pub(super) fn undeploy_retroactive(&mut self, address: &str, turn: &mut Turn<'_>) {
         let names = Names::of(address, self.cx.settings.wildcard.delimiter);
-        if !self.destroy_divert(&names.divert) {
+        if !self.own.diverts.destroy(&names.divert) {
             return;
         }
         for queue in [names.anycast, names.multicast] {

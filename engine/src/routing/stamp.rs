@@ -8,69 +8,68 @@ use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 use smallvec::SmallVec;
 
+use super::Target;
 use super::forwarded::has_headers;
-use super::{Router, Target};
+use crate::context::Context;
 
-impl Router {
-    /// Whether the message will have a validated user: the broker adds the session's user, or the message already has one.
-    pub(super) fn has_validated_user(
-        &self,
-        from: ConnectionId,
-        session: SessionId,
-        message: &Message,
-    ) -> bool {
-        let populates = self.cx.settings.populate_validated_user;
-        populates && !self.cx.user_of(from, session).is_empty()
-            || message.properties.get(properties::VALIDATED_USER).is_some()
-    }
+/// Whether the message will have a validated user: the broker adds the session's user, or the message already has one.
+pub(super) fn has_validated_user(
+    cx: &Context,
+    from: ConnectionId,
+    session: SessionId,
+    message: &Message,
+) -> bool {
+    let populates = cx.settings.populate_validated_user;
+    populates && !cx.user_of(from, session).is_empty()
+        || message.properties.get(properties::VALIDATED_USER).is_some()
+}
 
-    /// Adds the user (`populate-validated-user`) and the arrival time (`enable-ingress-timestamp`) to a message, replacing
-    /// any values that the producer set.
-    pub(crate) fn stamp(
-        &self,
-        message: Arc<Message>,
-        from: ConnectionId,
-        session: SessionId,
-        target: Target,
-        wall: u64,
-    ) -> Arc<Message> {
-        let address = self.cx.state.addresses.get(target.address);
-        let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
-        self.stamp_with(message, from, session, arrival.then_some(wall))
-    }
+/// Adds the user (`populate-validated-user`) and the arrival time (`enable-ingress-timestamp`) to a message, replacing
+/// any values that the producer set.
+pub(crate) fn stamp(
+    cx: &Context,
+    message: Arc<Message>,
+    from: ConnectionId,
+    session: SessionId,
+    target: Target,
+    wall: u64,
+) -> Arc<Message> {
+    let address = cx.state.addresses.get(target.address);
+    let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
+    stamp_with(cx, message, from, session, arrival.then_some(wall))
+}
 
-    /// [`Router::stamp`] with this arrival time, or with none.
-    pub(super) fn stamp_with(
-        &self,
-        mut message: Arc<Message>,
-        from: ConnectionId,
-        session: SessionId,
-        arrival: Option<u64>,
-    ) -> Arc<Message> {
-        let user = self.cx.settings.populate_validated_user;
-        if arrival.is_none() && !user {
-            return message;
-        }
-        // What the first node has stamped stays.
-        let is_forwarded = self.cx.is_member(from, session) && has_headers(&message);
-        let replaces = |name| !is_forwarded || message.properties.get(name).is_none();
-        let user = user && replaces(properties::VALIDATED_USER);
-        let arrival = arrival.filter(|_| replaces(properties::INGRESS_TIMESTAMP));
-        let mut replaced: SmallVec<[&str; 2]> = SmallVec::new();
-        replaced.extend(user.then_some(properties::VALIDATED_USER));
-        replaced.extend(arrival.and(Some(properties::INGRESS_TIMESTAMP)));
-        let mut stamped = message.properties.without(&replaced);
-        let user = user
-            .then(|| self.cx.user_of(from, session))
-            .filter(|user| !user.is_empty());
-        if let Some(user) = user {
-            stamped.push(properties::VALIDATED_USER, Value::Text(&user));
-        }
-        if let Some(wall) = arrival {
-            let wall = i64::try_from(wall).unwrap_or(i64::MAX);
-            stamped.push(properties::INGRESS_TIMESTAMP, Value::Long(wall));
-        }
-        Arc::make_mut(&mut message).properties = stamped.finish();
-        message
+/// [`stamp`] with this arrival time, or with none.
+pub(super) fn stamp_with(
+    cx: &Context,
+    mut message: Arc<Message>,
+    from: ConnectionId,
+    session: SessionId,
+    arrival: Option<u64>,
+) -> Arc<Message> {
+    let user = cx.settings.populate_validated_user;
+    if arrival.is_none() && !user {
+        return message;
     }
+    // What the first node has stamped stays.
+    let is_forwarded = cx.is_member(from, session) && has_headers(&message);
+    let replaces = |name| !is_forwarded || message.properties.get(name).is_none();
+    let user = user && replaces(properties::VALIDATED_USER);
+    let arrival = arrival.filter(|_| replaces(properties::INGRESS_TIMESTAMP));
+    let mut replaced: SmallVec<[&str; 2]> = SmallVec::new();
+    replaced.extend(user.then_some(properties::VALIDATED_USER));
+    replaced.extend(arrival.and(Some(properties::INGRESS_TIMESTAMP)));
+    let mut stamped = message.properties.without(&replaced);
+    let user = user
+        .then(|| cx.user_of(from, session))
+        .filter(|user| !user.is_empty());
+    if let Some(user) = user {
+        stamped.push(properties::VALIDATED_USER, Value::Text(&user));
+    }
+    if let Some(wall) = arrival {
+        let wall = i64::try_from(wall).unwrap_or(i64::MAX);
+        stamped.push(properties::INGRESS_TIMESTAMP, Value::Long(wall));
+    }
+    Arc::make_mut(&mut message).properties = stamped.finish();
+    message
 }

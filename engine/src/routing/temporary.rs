@@ -4,27 +4,10 @@
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 
 use super::Router;
+use crate::context::Context;
 use crate::turn::Turn;
 
-impl Router {
-    /// Marks a queue for deletion when the connection closes.
-    pub(super) fn end_with_connection(&mut self, client: ConnectionId, queue: QueueId) {
-        if let Some(of) = self.cx.state.queues.get_mut(queue) {
-            of.owner = Some(client);
-        }
-        if let Some(client) = self.cx.clients.get_mut(client) {
-            client.temporary.insert(queue);
-        }
-    }
-
-    /// Marks a queue for deletion when its last consumer closes or, if it never has one, the connection.
-    pub(super) fn end_with_last_consumer(&mut self, client: ConnectionId, queue: QueueId) {
-        self.end_with_connection(client, queue);
-        if let Some(of) = self.cx.state.queues.get_mut(queue) {
-            of.temporary = true;
-        }
-    }
-
+impl Router<'_> {
     /// Deletes the temporary queues of a closed connection, whose consumers have closed. Returns false if the work budget
     /// ended first.
     pub(crate) fn delete_temporary(&mut self, client: ConnectionId, turn: &mut Turn<'_>) -> bool {
@@ -41,7 +24,9 @@ impl Router {
             }
             of.temporary.remove(&id);
             match self.cx.state.queues.get_mut(id) {
-                Some(queue) if queue.temporary && !queue.has_no_consumers() => queue.owner = None,
+                Some(queue) if queue.is_temporary() && !queue.has_no_consumers() => {
+                    queue.outlive_owner()
+                }
                 _ => self.delete_queue(Some(client), id, turn),
             }
         }
@@ -68,5 +53,23 @@ impl Router {
         for id in ids {
             self.delete_temporary_address(None, id, turn);
         }
+    }
+}
+
+/// Marks a queue for deletion when the connection closes.
+pub(super) fn end_with_connection(cx: &mut Context, client: ConnectionId, queue: QueueId) {
+    if let Some(of) = cx.state.queues.get_mut(queue) {
+        of.end_with_connection(client);
+    }
+    if let Some(client) = cx.clients.get_mut(client) {
+        client.temporary.insert(queue);
+    }
+}
+
+/// Marks a queue for deletion when its last consumer closes or, if it never has one, the connection.
+pub(super) fn end_with_last_consumer(cx: &mut Context, client: ConnectionId, queue: QueueId) {
+    end_with_connection(cx, client, queue);
+    if let Some(of) = cx.state.queues.get_mut(queue) {
+        of.end_with_last_consumer();
     }
 }

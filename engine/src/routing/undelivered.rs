@@ -9,9 +9,12 @@ use hind_model::id::AddressId;
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
-use super::{Routed, Router, Target};
+use super::target::queue_target;
+use super::{Router, Target};
+use crate::context::Context;
 use crate::queue::Queue;
 use crate::queue::tally::Departure;
+use crate::routed::Routed;
 use crate::turn::Turn;
 
 /// Why a message is copied to another address.
@@ -60,7 +63,7 @@ impl Cause {
     }
 }
 
-impl Router {
+impl Router<'_> {
     /// Routes a message that reached no queue to the dead-letter address (`send-to-dla-on-no-route`).
     pub(super) fn dead_letter_of(
         &mut self,
@@ -77,24 +80,6 @@ impl Router {
             self.undelivered_target(&settings, message, &name, Cause::Dead, turn)?;
         let copy = copy_of(message, None, None);
         Some(self.route_copy(copy, target, target_name, turn))
-    }
-
-    /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
-    /// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
-    pub(crate) fn undelivered_settings(
-        &self,
-        queue: &Queue,
-        message: &Message,
-        cause: Cause,
-    ) -> Arc<AddressSettings> {
-        let sent_to = split_fqqn(&message.address).0;
-        if cause == Cause::Expired && *sent_to != *queue.address {
-            let settings = self.cx.settings_for(sent_to);
-            if cause.address(&settings).is_some() {
-                return settings;
-            }
-        }
-        self.cx.settings_for(&queue.address)
     }
 
     /// Routes a copy to the dead-letter or expiry address of that name, without a routing type.
@@ -132,7 +117,7 @@ impl Router {
             if creates {
                 self.create_undelivered_queue(address, queue, "", turn);
             }
-            return Some((self.queue_target(address, queue)?, name.into()));
+            return Some((queue_target(&self.cx.state, address, queue)?, name.into()));
         }
         if creates {
             let sent_to = split_fqqn(&message.address).0;
@@ -159,6 +144,24 @@ impl Router {
             self.create_broker_queue(address, queue, routing, filter, turn);
         }
     }
+}
+
+/// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
+/// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
+pub(crate) fn undelivered_settings(
+    cx: &Context,
+    queue: &Queue,
+    message: &Message,
+    cause: Cause,
+) -> Arc<AddressSettings> {
+    let sent_to = split_fqqn(&message.address).0;
+    if cause == Cause::Expired && *sent_to != **queue.address_name() {
+        let settings = cx.settings_for(sent_to);
+        if cause.address(&settings).is_some() {
+            return settings;
+        }
+    }
+    cx.settings_for(queue.address_name())
 }
 
 /// The copy of a message that is dead-lettered, expired (at the time `expired`) or moved. It has properties that name its

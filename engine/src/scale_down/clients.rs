@@ -11,16 +11,17 @@ use hind_model::id::ConnectionId;
 use super::link::Target;
 use crate::context::Context;
 use crate::session::Client;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// The start of the name of a cluster bridge's notification queue. The id of the bridge's node ends it.
 const NOTIFICATIONS: &str = "notif.";
 
 /// The notification queue of a connection that is a member's cluster bridge.
-fn notification_queue<'a>(cx: &'a Context, client: &Client) -> Option<&'a str> {
+fn notification_queue<'a>(state: &'a State, client: &Client) -> Option<&'a str> {
     let is_member = client.sessions.values().any(|it| it.identity.is_member);
     let own = client.temporary.iter().filter(|_| is_member);
-    let mut names = own.filter_map(|id| Some(&**cx.state.queues.get(*id)?.name()));
+    let mut names = own.filter_map(|id| Some(&**state.queues.get(*id)?.name()));
     names.find(|name| name.starts_with(NOTIFICATIONS))
 }
 
@@ -28,7 +29,11 @@ fn notification_queue<'a>(cx: &'a Context, client: &Client) -> Option<&'a str> {
 pub(super) fn clients(cx: &Context) -> impl Iterator<Item = ConnectionId> {
     let accepted = cx.accepted(ConnectionId::default());
     let with_session = accepted.filter(|(_, client)| !client.sessions.is_empty());
-    with_session.filter_map(|(id, client)| notification_queue(cx, client).is_none().then_some(id))
+    with_session.filter_map(|(id, client)| {
+        notification_queue(&cx.state, client)
+            .is_none()
+            .then_some(id)
+    })
 }
 
 /// Tells the clients that are not in `told` to leave, and returns whether any client is left.
@@ -51,7 +56,7 @@ pub(super) fn dismiss(
 /// the messages in it.
 pub(super) fn name_target(cx: &Context, target: &Target, turn: &mut Turn<'_>) {
     for (id, client) in cx.accepted(ConnectionId::default()) {
-        let is_told = match notification_queue(cx, client) {
+        let is_told = match notification_queue(&cx.state, client) {
             Some(queue) => target.is_hind || !queue.ends_with(&*target.node_id),
             None => client.sessions.is_empty(),
         };

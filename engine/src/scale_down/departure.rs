@@ -17,12 +17,14 @@ use super::steps::{self, IdPosition};
 use super::stored::{self, StoredTarget};
 use super::{Parts, ScaleDownEnd, clients};
 use crate::bridge::Endpoint;
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::queue::Queue;
-use crate::routing::Router;
+use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
+use crate::state::State;
 use crate::transaction::scaled_down::forget_handed_over;
 use crate::turn::Turn;
 
@@ -157,8 +159,8 @@ impl Departure {
             self.due = now.after(TICK);
             self.dismiss_clients(parts, stuck, turn);
         }
-        self.watch(&mut parts.router.cx, turn);
-        if let Some(reason) = self.failure(&parts.router.cx, now) {
+        self.watch(parts.router.cx, turn);
+        if let Some(reason) = self.failure(&parts.router.cx.settings, now) {
             self.fail(reason, parts.dialer, turn);
         } else if self.link.state == LinkState::Down {
             self.connect(parts, now);
@@ -174,7 +176,7 @@ impl Departure {
             return None;
         };
         if let Some(drain) = self.drain.take() {
-            drain.end(&mut parts.router.cx);
+            drain.end(parts.router.cx);
         }
         let stops = self.stops;
         Some(ScaleDownEnd { is_complete, stops })
@@ -224,10 +226,10 @@ impl Departure {
     }
 
     /// Why the hand-over cannot go on, if it cannot.
-    fn failure(&self, cx: &Context, now: Instant) -> Option<String> {
+    fn failure(&self, settings: &ClusteredSettings, now: Instant) -> Option<String> {
         let (idle, link) = (now.since(self.progress.at), &self.link);
         let last_error = || link.last_error.as_deref().unwrap_or("no answer");
-        if cx.settings.cluster.user.is_none() {
+        if settings.cluster.user.is_none() {
             Some("<cluster-user> and <cluster-password> have their defaults".to_owned())
         } else if link.target.is_none()
             && (idle >= STALL || idle >= SEARCH && link.is_between_rounds())
@@ -245,7 +247,7 @@ impl Departure {
     }
 
     fn connect(&mut self, parts: &mut Parts<'_>, now: Instant) {
-        let (cx, bridges) = (&parts.router.cx, &*parts.bridges);
+        let (cx, bridges) = (&*parts.router.cx, &*parts.bridges);
         let settings = cx.settings.cluster.scale_down.as_ref();
         let wanted = self.link.wanted.clone();
         let addresses = |target: Option<&Target>| {
@@ -257,7 +259,7 @@ impl Departure {
                     .flat_map(|it| bridges.endpoints_of_node(cx, it)),
             );
             if target.is_none() {
-                all.extend(bridges.scale_down_endpoints(cx));
+                all.extend(bridges.scale_down_endpoints(&cx.settings));
             }
             all
         };
@@ -277,16 +279,16 @@ impl Departure {
         if self.stage == Stage::Target {
             // After a restart, the target may already have messages of a Core bridge's queue.
             if self.link.wanted.is_some() {
-                parts.bridges.stop_all(parts.router, false, turn);
+                parts.bridges.stop_all(&mut parts.router, false, turn);
             }
             return;
         }
-        let has_clients = clients::dismiss(&parts.router.cx, &mut self.dismissed, turn);
+        let has_clients = clients::dismiss(parts.router.cx, &mut self.dismissed, turn);
         if self.stage != Stage::Clients {
             return;
         }
-        let has_bridges = parts.bridges.stop_all(parts.router, false, turn);
-        let cx = &parts.router.cx;
+        let has_bridges = parts.bridges.stop_all(&mut parts.router, false, turn);
+        let cx = &*parts.router.cx;
         let is_late = turn.now.monotonic.since(self.progress.at) >= GRACE;
         if has_clients && is_late {
             stuck.extend(clients::clients(cx));
@@ -297,7 +299,7 @@ impl Departure {
 
     /// Orders a step, or moves to the next stage. Returns false if there is nothing to do for now.
     fn advance(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
-        let (cx, start) = (&mut parts.router.cx, IdPosition::default);
+        let (cx, start) = (&mut *parts.router.cx, IdPosition::default);
         cx.spend(1);
         self.stage = match self.stage.clone() {
             Stage::Target => self.found_target(cx, turn),
@@ -314,14 +316,16 @@ impl Departure {
                 }
             },
             Stage::Forwarding(before) => {
-                match parts.bridges.cluster_backlog(cx) + redirect_backlog(parts.router) {
+                match parts.bridges.cluster_backlog(&cx.state)
+                    + redirect_backlog(&parts.router.cx.state, parts.router.cluster)
+                {
                     0 => Stage::Bridges,
                     left if left < before => Stage::Forwarding(left),
                     _ if turn.now.monotonic.since(self.progress.at) >= GRACE => Stage::Bridges,
                     _ => return false,
                 }
             }
-            Stage::Bridges => match parts.bridges.stop_all(parts.router, true, turn) {
+            Stage::Bridges => match parts.bridges.stop_all(&mut parts.router, true, turn) {
                 true => return false,
                 false => {
                     self.passes = 1;
@@ -389,7 +393,7 @@ impl Departure {
         };
         let durable = portion
             .into_iter()
-            .filter(|it| it.durable && steps::is_lasting(cx, it));
+            .filter(|it| it.is_durable() && steps::is_lasting(&cx.settings, it));
         let step = Step::Create(durable.map(steps::definition).collect());
         self.link.begin(cx, step, turn);
         Stage::Queues(last)
@@ -402,13 +406,13 @@ impl Departure {
         turn: &mut Turn<'_>,
     ) -> Stage {
         if let Some(branch) = prepared {
-            forget_handed_over(parts.router, branch, turn);
+            forget_handed_over(&mut parts.router, branch, turn);
             self.branches += 1;
         }
-        let cx = &mut parts.router.cx;
+        let cx = &mut *parts.router.cx;
         let in_doubt = cx
             .state
-            .prepared
+            .prepared()
             .of_clients()
             .find(|(it, _)| it.heuristic.is_none());
         let Some((id, xid)) = in_doubt.map(|(it, _)| (it.id, it.xid.clone())) else {
@@ -430,7 +434,7 @@ impl Departure {
         if of_bridges && !self.target().is_hind {
             return None;
         }
-        let ids = steps::next_ids(cx, &mut position, of_bridges)?;
+        let ids = steps::next_ids(&cx.state, &mut position, of_bridges)?;
         self.link.begin(cx, Step::Remember(ids), turn);
         Some(position)
     }
@@ -450,20 +454,15 @@ impl Departure {
             .then(|| self.destination(parts, queue))
             .flatten()
         {
-            self.drain = Drain::begin(
-                &mut parts.router.cx,
-                &mut self.link,
-                (id, destination),
-                turn,
-            );
+            self.drain = Drain::begin(parts.router.cx, &mut self.link, (id, destination), turn);
         }
         Some((id, self.drain.is_some()))
     }
 
     fn destination(&self, parts: &Parts<'_>, queue: &Queue) -> Option<Destination> {
-        let (router, target) = (&*parts.router, self.target());
-        if steps::is_lasting(&router.cx, queue) {
-            return Some(steps::namesake(&router.cx, queue));
+        let (router, target) = (&parts.router, self.target());
+        if steps::is_lasting(&router.cx.settings, queue) {
+            return Some(steps::namesake(&router.cx.settings, queue));
         }
         let node = queue.name().rsplit('.').next()?;
         if !matches!(self.stage, Stage::Rest { .. })
@@ -472,21 +471,22 @@ impl Departure {
             None
         } else if *node == *target.node_id {
             Some(Destination::Target)
-        } else if target.is_hind && stored::target_of(&router.cx, node).is_none() {
+        } else if target.is_hind && stored::target_of(&router.cx.state, node).is_none() {
             Some(Destination::ThirdNode)
         } else {
             // That node has scaled down, or the target is Artemis, which would pass a message on to only one of its queues.
             let mut members = router.cluster.members.iter();
             let (id, _) = members.find(|(_, it)| it.queue == queue.id())?;
             Some(Destination::Replaced(Arc::new(steps::queues_of(
-                router, *id,
+                router.cluster,
+                *id,
             ))))
         }
     }
 
     fn complete(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
         let state = &parts.router.cx.state;
-        let durable = state.queues.by_id().filter(|it| it.durable);
+        let durable = state.queues.by_id().filter(|it| it.is_durable());
         let event = ScaleDownEvent::Done {
             target: Arc::clone(&self.target().node_id),
             moved: self.moved,
@@ -494,7 +494,7 @@ impl Departure {
             kept: durable.map(|it| state.message_count(it.id())).sum(),
         };
         log(event, turn);
-        let cx = &mut parts.router.cx;
+        let cx = &mut *parts.router.cx;
         stored::remove(cx, &Arc::clone(&cx.node_id), turn);
         self.link.close(parts.dialer, turn);
         Stage::Ended { is_complete: true }
@@ -508,10 +508,10 @@ const REST: Stage = Stage::Rest {
 };
 
 /// The messages that wait for members that have scaled down.
-fn redirect_backlog(router: &Router) -> u64 {
-    let (cx, members) = (&router.cx, router.cluster.members.values());
-    let departed = members.filter(|it| stored::target_of(cx, &it.node_id).is_some());
-    departed.map(|it| cx.state.message_count(it.queue)).sum()
+fn redirect_backlog(state: &State, cluster: &Cluster) -> u64 {
+    let members = cluster.members.values();
+    let departed = members.filter(|it| stored::target_of(state, &it.node_id).is_some());
+    departed.map(|it| state.message_count(it.queue)).sum()
 }
 
 fn log(event: ScaleDownEvent, turn: &mut Turn<'_>) {

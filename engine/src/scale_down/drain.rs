@@ -32,13 +32,13 @@ impl Drain {
         turn: &mut Turn<'_>,
     ) -> Option<Self> {
         // The former consumers of a non-destructive queue have moved its cursor past messages that are still there.
-        restart_depaging(cx, id);
+        restart_depaging(&mut cx.state, id);
         let left = cx.state.message_count(id);
         let queue = cx.state.queues.get_mut(id)?;
-        queue.cursor.read_before = None;
+
         queue.begin_hand_over();
         let examined = queue.release_reserved();
-        let (name, acknowledged) = (Arc::clone(queue.name()), queue.counters.acknowledged);
+        let (name, acknowledged) = (Arc::clone(queue.name()), queue.counters().acknowledged);
         cx.state.work.spend_each(examined);
         link.begin(cx, Step::Drain(name, destination), turn);
         Some(Self {
@@ -54,7 +54,7 @@ impl Drain {
         let portion = cx.state.work.portion();
         let mut moved = 0;
         if let Some(queue) = cx.state.queues.get_mut(self.queue) {
-            let before = std::mem::replace(&mut self.acknowledged, queue.counters.acknowledged);
+            let before = std::mem::replace(&mut self.acknowledged, queue.counters().acknowledged);
             moved = self.acknowledged.saturating_sub(before);
             let released = queue.release_due(turn.now.wall, portion);
             if released > 0 {

@@ -22,10 +22,10 @@ use hind_model::outgoing::Report;
 use hind_model::time::{Instant, Now};
 
 use crate::bridge::{Bridges, Departed, Endpoint, announced};
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::management::facts::ScaleDownEnd;
 use crate::routing::Router;
-use crate::routing::cluster::redistribute::note_new_settings;
 use crate::turn::Turn;
 use departure::Departure;
 pub(crate) use link::Dialer;
@@ -34,7 +34,7 @@ use redirect::Redirect;
 
 /// The subsystems that a hand-over works with.
 struct Parts<'a> {
-    router: &'a mut Router,
+    router: Router<'a>,
     bridges: &'a mut Bridges,
     dialer: &'a mut Dialer,
 }
@@ -55,15 +55,14 @@ impl ScaleDowns {
     }
 
     /// Continues the hand-overs that the journal lists as unfinished.
-    pub fn restore(&mut self, router: &Router, turn: &mut Turn<'_>) {
-        let cx = &router.cx;
-        if let Some(target) = stored::target_of(cx, &cx.node_id) {
-            let first = Some(announced(cx, &target.address));
+    pub fn restore(&mut self, cx: &Context, cluster: &Cluster, turn: &mut Turn<'_>) {
+        if let Some(target) = stored::target_of(&cx.state, &cx.node_id) {
+            let first = Some(announced(&cx.settings, &target.address));
             let new = || Box::new(Departure::new(first, Some(target.node_id), turn));
             self.departure.get_or_insert_with(new);
         }
-        for member in router.cluster.members.values() {
-            if let Some(target) = stored::target_of(cx, &member.node_id) {
+        for member in cluster.members.values() {
+            if let Some(target) = stored::target_of(&cx.state, &member.node_id) {
                 let departed = Departed {
                     connection: member.connection,
                     node: Arc::clone(&member.node_id),
@@ -113,20 +112,21 @@ impl ScaleDowns {
     /// that have not left in time.
     pub fn proceed(
         &mut self,
-        (router, bridges): (&mut Router, &mut Bridges),
+        (router, bridges): (&mut Router<'_>, &mut Bridges),
         stuck: &mut Vec<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Option<ScaleDownEnd> {
         for departed in bridges.take_departed_members() {
             if !self.has_redirect(&departed) {
-                self.redirects.push(Redirect::new(departed, router, turn));
+                self.redirects
+                    .push(Redirect::new(departed, router.cx, router.cluster, turn));
             }
         }
         router.cluster.redistribution.is_suspended = self.departure.is_some();
         let is_last_pass = self.departure.as_ref().is_some_and(|it| it.takes_all());
         let dialer = &mut self.dialer;
         let mut parts = Parts {
-            router,
+            router: router.reborrow(),
             bridges,
             dialer,
         };
@@ -136,21 +136,21 @@ impl ScaleDowns {
             let node = &redirect.departed.node;
             // The last pass takes over the queue, and must know that its member has left.
             if !is_last_pass && self.redirects.iter().all(|it| it.departed.node != *node) {
-                stored::remove(&mut parts.router.cx, node, turn);
+                stored::remove(parts.router.cx, node, turn);
             }
         }
         self.departure.as_mut()?.proceed(&mut parts, stuck, turn)
     }
 
     /// Forgets a scale-down that has ended, so that the node can serve.
-    pub fn resume(&mut self, router: &mut Router, bridges: &mut Bridges, turn: &mut Turn<'_>) {
+    pub fn resume(&mut self, router: &mut Router<'_>, bridges: &mut Bridges, turn: &mut Turn<'_>) {
         if self.departure.take_if(|it| it.has_ended()).is_some() {
             let own = Arc::clone(&router.cx.node_id);
-            stored::remove(&mut router.cx, &own, turn);
+            stored::remove(router.cx, &own, turn);
             router.cluster.redistribution.is_suspended = false;
-            note_new_settings(router);
+            router.cluster.note_new_settings();
             bridges.start_all(router, turn);
-            self.restore(router, turn);
+            self.restore(router.cx, router.cluster, turn);
         }
     }
 

@@ -18,6 +18,7 @@ use super::link::{LinkState, TargetLink};
 use super::stored::{self, StoredTarget};
 use super::{Parts, steps};
 use crate::bridge::Departed;
+use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
 use crate::context::Context;
 use crate::notice::Notice;
@@ -57,20 +58,19 @@ pub(super) struct Redirect {
 
 impl Redirect {
     /// Begins the redirect of a member that has just named its target.
-    pub fn new(departed: Departed, router: &mut Router, turn: &mut Turn<'_>) -> Self {
+    pub fn new(
+        departed: Departed,
+        cx: &mut Context,
+        cluster: &Cluster,
+        turn: &mut Turn<'_>,
+    ) -> Self {
         let target = StoredTarget {
             node_id: Arc::clone(&departed.target),
             address: Arc::default(),
         };
         // A new connection waits until everything is durable.
-        stored::store(
-            &mut router.cx,
-            Arc::clone(&departed.node),
-            &target,
-            None,
-            turn,
-        );
-        let is_hind = member(router, &departed).is_some_and(|(_, it)| it.is_hind);
+        stored::store(cx, Arc::clone(&departed.node), &target, None, turn);
+        let is_hind = member(cluster, &departed).is_some_and(|(_, it)| it.is_hind);
         Self::begin(departed, is_hind, turn.now.monotonic)
     }
 
@@ -103,16 +103,16 @@ impl Redirect {
 
     /// Takes the next step, and returns whether the redirect goes on.
     pub fn proceed(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
-        let (router, now) = (&mut *parts.router, turn.now.monotonic);
+        let (router, now) = (&mut parts.router, turn.now.monotonic);
         self.due = now.after(TICK);
         parts
             .bridges
             .pause_member(router, &self.departed, true, turn);
-        let Some((id, member)) = member(router, &self.departed) else {
+        let Some((id, member)) = member(router.cluster, &self.departed) else {
             return false;
         };
         let (queue, is_back) = (member.queue, member.is_connected);
-        self.watch_drain(&mut router.cx, turn);
+        self.watch_drain(router.cx, turn);
         let is_empty = router.cx.state.message_count(queue) == 0;
         let doubt = self.in_doubt_since.filter(|_| !is_empty);
         if is_back && doubt.is_none_or(|since| now.since(since) >= STALL) {
@@ -127,7 +127,9 @@ impl Redirect {
         match (self.ends_at, self.link.state) {
             (Some(end), _) if is_empty && now < end => {}
             (Some(_), _)
-                if is_empty && self.lingers < LINGERS_MAX && !self.is_replaced(router, id) =>
+                if is_empty
+                    && self.lingers < LINGERS_MAX
+                    && !self.is_replaced(router.cx, router.cluster, id) =>
             {
                 self.lingers += 1;
                 self.ends_at = Some(now.after(LINGER));
@@ -138,14 +140,14 @@ impl Redirect {
             }
             (_, LinkState::Down) => self.connect(parts, turn),
             (None, _) => {
-                let queues = steps::queues_of(router, id).into_values().collect();
-                self.link.begin(&mut router.cx, Step::Create(queues), turn);
+                let queues = steps::queues_of(router.cluster, id).into_values().collect();
+                self.link.begin(router.cx, Step::Create(queues), turn);
                 self.ends_at = Some(now.after(LINGER));
             }
             (Some(_), _) => {
-                let destination = Destination::Replaced(Arc::new(steps::queues_of(router, id)));
-                self.drain =
-                    Drain::begin(&mut router.cx, &mut self.link, (queue, destination), turn);
+                let destination =
+                    Destination::Replaced(Arc::new(steps::queues_of(router.cluster, id)));
+                self.drain = Drain::begin(router.cx, &mut self.link, (queue, destination), turn);
                 self.in_doubt_since.get_or_insert(now);
             }
         }
@@ -166,29 +168,29 @@ impl Redirect {
     }
 
     /// Whether this node knows each subscription of the member at the target.
-    fn is_replaced(&self, router: &Router, member: MemberId) -> bool {
-        let (cluster, target) = (&router.cluster, &self.departed.target);
+    fn is_replaced(&self, cx: &Context, cluster: &Cluster, member: MemberId) -> bool {
+        let target = &self.departed.target;
         let id = cluster.find_member(self.departed.connection, target);
         let is_known = |queue: &str| {
             let name = format!("{queue}{target}");
             id.is_some_and(|id| cluster.bindings.find(id, &name).is_some())
         };
-        let mut queues = steps::queues_of(router, member).into_values();
-        *target == router.cx.node_id
+        let mut queues = steps::queues_of(cluster, member).into_values();
+        *target == cx.node_id
             || queues.all(|it| it.routing == Some(RoutingType::Anycast) || is_known(&it.queue))
     }
 
     /// Ends the redirect, complete or not.
     pub fn end(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
         if let Some(drain) = self.drain.take() {
-            drain.end(&mut parts.router.cx);
+            drain.end(parts.router.cx);
         }
         self.link.close(parts.dialer, turn);
-        (parts.bridges).pause_member(parts.router, &self.departed, false, turn);
+        (parts.bridges).pause_member(&mut parts.router, &self.departed, false, turn);
     }
 
     fn connect(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) {
-        let (cx, now) = (&parts.router.cx, turn.now.monotonic);
+        let (cx, now) = (&*parts.router.cx, turn.now.monotonic);
         let Departed { node, target, .. } = &self.departed;
         if let Some(reason) = &self.link.last_error
             && self.warn_at.take_if(|at| *at <= now).is_some()
@@ -204,7 +206,7 @@ impl Redirect {
         self.link.connect((cx, parts.dialer), None, addresses, now);
     }
 
-    fn forget_member(&self, router: &mut Router, turn: &mut Turn<'_>) {
+    fn forget_member(&self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let Departed { node, target, .. } = &self.departed;
         router.remove_member(self.departed.connection, node, turn);
         turn.notices
@@ -216,9 +218,7 @@ impl Redirect {
     }
 }
 
-fn member<'a>(router: &'a Router, departed: &Departed) -> Option<(MemberId, &'a Member)> {
-    let id = router
-        .cluster
-        .find_member(departed.connection, &departed.node)?;
-    Some((id, router.cluster.members.get(&id)?))
+fn member<'a>(cluster: &'a Cluster, departed: &Departed) -> Option<(MemberId, &'a Member)> {
+    let id = cluster.find_member(departed.connection, &departed.node)?;
+    Some((id, cluster.members.get(&id)?))
 }

@@ -12,14 +12,16 @@ use hind_model::message::properties::ROUTING_TYPE;
 use hind_model::message::{Message, Value};
 use hind_model::scale_down::{BranchMessage, Destination, DuplicateIds};
 
+use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{Announcement, Lifetime};
 use crate::context::Context;
 use crate::queue::Queue;
-use crate::routing::Router;
 use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::session::transaction::Operation;
+use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
+use crate::state::State;
 
 /// The most duplicate ids in one step.
 const IDS_MAX: usize = 500;
@@ -27,21 +29,23 @@ const IDS_MAX: usize = 500;
 const UUID_LENGTH: usize = 36;
 
 /// Whether the target gets a queue of this name: it does not end with a connection, and is no store-and-forward queue.
-pub(super) fn is_lasting(cx: &Context, queue: &Queue) -> bool {
-    !queue.temporary && queue.owner.is_none() && !is_store_and_forward(&cx.settings, queue.name())
+pub(super) fn is_lasting(settings: &ClusteredSettings, queue: &Queue) -> bool {
+    !queue.is_temporary()
+        && queue.owner().is_none()
+        && !is_store_and_forward(settings, queue.name())
 }
 
 /// The queue that the target creates if it has none of that name. It is enabled, and keeps its messages without consumers.
 pub(super) fn definition(queue: &Queue) -> Arc<CreateQueue> {
-    let options = QueueOptions::from_record(&queue.record.options);
+    let options = QueueOptions::from_record(&queue.record().options);
     Arc::new(CreateQueue {
         queue: Arc::clone(queue.name()),
-        address: Arc::clone(&queue.address),
+        address: Arc::clone(queue.address_name()),
         routing: Some(queue.routing()),
-        filter: queue.record.filter.to_string(),
-        durable: queue.durable,
+        filter: queue.record().filter.to_string(),
+        durable: queue.is_durable(),
         temporary: false,
-        auto_created: queue.record.auto_created,
+        auto_created: queue.record().auto_created,
         shared: false,
         options: QueueOptionsOverrides {
             max_consumers: Some(options.max_consumers),
@@ -57,16 +61,16 @@ pub(super) fn definition(queue: &Queue) -> Arc<CreateQueue> {
 }
 
 /// The destination of the messages of a lasting queue.
-pub(super) fn namesake(cx: &Context, queue: &Queue) -> Destination {
-    match cx.settings.wildcard.is_wildcard(&queue.address) {
+pub(super) fn namesake(settings: &ClusteredSettings, queue: &Queue) -> Destination {
+    match settings.wildcard.is_wildcard(queue.address_name()) {
         true => Destination::WildcardQueue(definition(queue)),
         false => Destination::Queue(definition(queue)),
     }
 }
 
 /// The lasting queues of a member, by the ids that its store-and-forward queue uses.
-pub(super) fn queues_of(router: &Router, member: MemberId) -> BTreeMap<u64, Arc<CreateQueue>> {
-    let bindings = &router.cluster.bindings;
+pub(super) fn queues_of(cluster: &Cluster, member: MemberId) -> BTreeMap<u64, Arc<CreateQueue>> {
+    let bindings = &cluster.bindings;
     let first = bindings.next_after(QueueId(0));
     let all = std::iter::successors(first, |it| bindings.next_after(it.id));
     let own = all.filter(|it| it.member == member).map(|it| &it.announced);
@@ -113,8 +117,8 @@ fn is_generated(name: &str) -> bool {
 pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMessage> {
     let mut messages = Vec::new();
     let mut definitions = BTreeMap::new();
-    let parts = cx.state.prepared.contents(branch);
-    for operation in parts.flat_map(|(part, _)| cx.state.prepared.operations(part.id)) {
+    let parts = cx.state.prepared().contents(branch);
+    for operation in parts.flat_map(|(part, _)| cx.state.prepared().operations(part.id)) {
         match operation {
             Operation::Send(send) => messages.push(BranchMessage {
                 message: with_routing(send.message, send.routing),
@@ -125,13 +129,21 @@ pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMes
                 messages: ids,
                 outcome: Outcome::Accepted,
             } => {
-                let Some(queue) = cx.state.queues.get(queue).filter(|it| is_lasting(cx, it)) else {
+                let Some(queue) = cx
+                    .state
+                    .queues
+                    .get(queue)
+                    .filter(|it| is_lasting(&cx.settings, it))
+                else {
                     continue;
                 };
                 let on = definitions
                     .entry(queue.id())
                     .or_insert_with(|| definition(queue));
-                messages.extend(ids.iter().filter_map(|id| acknowledged(cx, queue, on, *id)));
+                messages.extend(
+                    ids.iter()
+                        .filter_map(|id| acknowledged(&cx.settings, queue, on, *id)),
+                );
             }
             Operation::Settle { .. } => {}
         }
@@ -140,14 +152,16 @@ pub(super) fn branch_messages(cx: &Context, branch: PreparedId) -> Vec<BranchMes
 }
 
 fn acknowledged(
-    cx: &Context,
+    settings: &ClusteredSettings,
     queue: &Queue,
     definition: &Arc<CreateQueue>,
     id: MessageId,
 ) -> Option<BranchMessage> {
     let mut message = Arc::clone(&queue.entry(id)?.message);
-    if !cx.settings.wildcard.is_wildcard(&queue.address) && message.address != queue.address {
-        Arc::make_mut(&mut message).address = Arc::clone(&queue.address);
+    if !settings.wildcard.is_wildcard(queue.address_name())
+        && message.address != *queue.address_name()
+    {
+        Arc::make_mut(&mut message).address = Arc::clone(queue.address_name());
     }
     Some(BranchMessage {
         message,
@@ -171,12 +185,12 @@ pub(super) type IdPosition = (Arc<str>, u64);
 
 /// The next ids of one cache after `position`, which advances.
 pub(super) fn next_ids(
-    cx: &Context,
+    state: &State,
     position: &mut IdPosition,
     of_bridges: bool,
 ) -> Option<DuplicateIds> {
     let is_wanted = |cache: &str| is_bridge_cache(cache) == of_bridges;
-    let (cache, ids) = cx.state.duplicates.after(position, is_wanted)?;
+    let (cache, ids) = state.duplicates().after(position, is_wanted)?;
     let (sequences, ids): (Vec<u64>, _) = ids.take(IDS_MAX).unzip();
     *position = (Arc::clone(cache), *sequences.last()?);
     Some(DuplicateIds {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::context::Context;
+use crate::state::State;
 use crate::storage::record::{ClusterEntry, Record, Table};
 use crate::turn::Turn;
 
@@ -21,8 +22,8 @@ pub(super) struct StoredTarget {
 }
 
 /// The target of the unfinished hand-over of a node's messages.
-pub(super) fn target_of(cx: &Context, node: &str) -> Option<StoredTarget> {
-    let entry = cx.state.cluster_entries.of(Table::ScaleDowns).get(node)?;
+pub(super) fn target_of(state: &State, node: &str) -> Option<StoredTarget> {
+    let entry = state.cluster_entries().of(Table::ScaleDowns).get(node)?;
     let (address, node_id) = entry.value.split_once(' ')?;
     Some(StoredTarget {
         node_id: node_id.into(),
@@ -50,7 +51,7 @@ pub(super) fn store(
 
 /// Records that the hand-over of a node's messages is over.
 pub(super) fn remove(cx: &mut Context, node: &str, turn: &mut Turn<'_>) {
-    if let Some(id) = (cx.state.cluster_entries.of(Table::ScaleDowns).get(node)).map(|it| it.id) {
+    if let Some(id) = (cx.state.cluster_entries().of(Table::ScaleDowns).get(node)).map(|it| it.id) {
         cx.commit(None, &[Record::SettingRemoved(id)], true, turn);
     }
 }

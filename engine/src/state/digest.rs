@@ -65,8 +65,8 @@ impl State {
         for address in self.addresses.iter() {
             digest.add(format_args!("{:?}", address.record));
         }
-        for queue in self.queues.iter().filter(|queue| queue.durable) {
-            digest.add(format_args!("{:?}", queue.record));
+        for queue in self.queues.iter().filter(|queue| queue.is_durable()) {
+            digest.add(format_args!("{:?}", *queue.record()));
             let entries = queue.entries().map(|(_, entry)| entry);
             let logged = entries.filter(|it| it.paged.is_none() && queue.logs(&it.message));
             let mut all = Vec::from_iter(logged.map(|it| (&it.message, it.attempts, it.scheduled)));

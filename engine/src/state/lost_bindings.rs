@@ -53,7 +53,7 @@ impl State {
             };
             let message = queue.entries().min_by_key(|(id, _)| *id);
             let name = message.map_or(queue.name(), |(_, entry)| &entry.message.address);
-            let address = self.stand_in(id, Some(Arc::clone(name)), queue.record.routing);
+            let address = self.stand_in(id, Some(Arc::clone(name)), queue.record().routing);
             self.restore(Record::Address(address), &mut records);
         }
         records

@@ -105,9 +105,8 @@ impl State {
     }
 
     fn share(&mut self, queue: QueueId, message: MessageId) {
-        let entry = self.queues.get_mut(queue);
-        if let Some(entry) = entry.and_then(|queue| queue.entry_mut(message)) {
-            entry.shared = true;
+        if let Some(queue) = self.queues.get_mut(queue) {
+            queue.mark_shared(message);
         }
     }
 
@@ -171,8 +170,8 @@ impl State {
                 continue;
             }
             // The only queue of its address shares no messages, so its own totals apply.
-            let Ledger { messages, bytes } = queue.held.all;
-            address.large_bytes += queue.held.large_bytes;
+            let Ledger { messages, bytes } = queue.held().all;
+            address.large_bytes += queue.held().large_bytes;
             for ledger in [&mut address.memory, &mut self.memory] {
                 ledger.messages += messages;
                 ledger.bytes += bytes + OVERHEAD * messages;
@@ -218,8 +217,8 @@ impl State {
         assert_eq!(total, self.memory, "the ledger of all addresses");
         let mut from_pages = Ledger::default();
         for queue in self.queues.iter().chain(self.deleted()) {
-            from_pages.messages += queue.cursor.in_memory.messages;
-            from_pages.bytes += queue.cursor.in_memory.bytes;
+            from_pages.messages += queue.cursor().in_memory.messages;
+            from_pages.bytes += queue.cursor().in_memory.bytes;
         }
         assert_eq!(from_pages, self.from_pages, "what came from pages");
     }

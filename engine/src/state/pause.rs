@@ -14,7 +14,7 @@ impl State {
         let is_paused = address.is_paused();
         for queue in address.queues.clone() {
             if let Some(queue) = self.queues.get_mut(queue) {
-                queue.pauses.address = is_paused;
+                queue.follow_address_pause(is_paused);
             }
         }
     }

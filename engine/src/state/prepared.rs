@@ -158,13 +158,6 @@ impl PreparedBranches {
         branch.map(PreparedBranch::operations).unwrap_or_default()
     }
 
-    /// Sets the operations of a branch that are not in the journal.
-    pub(crate) fn add_volatile(&mut self, id: PreparedId, operations: Vec<Operation>) {
-        if let Some(branch) = self.branches.get_mut(&id) {
-            branch.volatile = operations;
-        }
-    }
-
     /// The durable state, one line per record.
     pub fn lines(&self) -> Vec<String> {
         let branch = |branch: &PreparedBranch| {
@@ -210,7 +203,7 @@ impl PreparedBranches {
 
 /// Applies the records of prepared branches. Compaction can move a branch's record behind its messages.
 impl State {
-    pub(crate) fn apply_prepared(&mut self, record: &PreparedRecord, live: &mut Liveness) {
+    pub(super) fn apply_prepared(&mut self, record: &PreparedRecord, live: &mut Liveness) {
         let branch = self.prepared.branches.entry(record.id).or_default();
         branch.record = Some(record.clone());
         self.prepared.by_xid.insert(record.xid.clone(), record.id);
@@ -221,14 +214,14 @@ impl State {
         }
     }
 
-    pub(crate) fn apply_commit_part(&mut self, record: &CommitPartRecord) {
+    pub(super) fn apply_commit_part(&mut self, record: &CommitPartRecord) {
         let branch = self.prepared.branches.entry(record.id).or_default();
         branch.record = Some(level_2::branch_of(record));
         branch.part = Some(record.part);
         self.prepared.by_part.insert(record.part, record.id);
     }
 
-    pub(crate) fn apply_prepared_send(&mut self, record: &PreparedSendRecord) {
+    pub(super) fn apply_prepared_send(&mut self, record: &PreparedSendRecord) {
         let branch = self.prepared.branches.entry(record.branch).or_default();
         let message = &record.message.message;
         if branch.sends.insert(message.id, record.clone()).is_none() {
@@ -238,7 +231,7 @@ impl State {
         }
     }
 
-    pub(crate) fn apply_prepared_ended(&mut self, id: PreparedId, live: &mut Liveness) {
+    pub(super) fn apply_prepared_ended(&mut self, id: PreparedId, live: &mut Liveness) {
         live.dead(Key::Prepared(id));
         let Some(branch) = self.prepared.branches.remove(&id) else {
             return;
@@ -296,6 +289,13 @@ impl State {
             if let Some(queue) = self.queues.get_mut(*queue) {
                 queue.reserve(*message);
             }
+        }
+    }
+
+    /// Sets the operations of a prepared branch that are not in the journal.
+    pub(crate) fn keep_volatile_operations(&mut self, id: PreparedId, operations: Vec<Operation>) {
+        if let Some(branch) = self.prepared.branches.get_mut(&id) {
+            branch.volatile = operations;
         }
     }
 }

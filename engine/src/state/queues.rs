@@ -106,9 +106,9 @@ impl Queues {
     /// Adds a queue. It is found by name only after [`Queues::index_name`].
     pub(super) fn insert(&mut self, mut queue: Queue) {
         if let Some(newest) = self.by_id.last() {
-            share_texts(&mut queue.record, &newest.record);
+            queue.share_texts_with(newest);
         }
-        *self.by_user.entry(queue.record.user.clone()).or_default() += 1;
+        *self.by_user.entry(queue.record().user.clone()).or_default() += 1;
         self.by_id.insert(queue.id(), Box::new(queue));
     }
 
@@ -118,7 +118,7 @@ impl Queues {
             return;
         };
         *self.by_user.entry(record.user.clone()).or_default() += 1;
-        let former = queue.record.user.clone();
+        let former = queue.record().user.clone();
         queue.replace_record(record);
         self.uncount(&former);
     }
@@ -136,7 +136,7 @@ impl Queues {
             self.by_name.remove(queue.name());
             self.names -= queue.name().len() as u64;
         }
-        self.uncount(&queue.record.user);
+        self.uncount(&queue.record().user);
         Some(queue)
     }
 
@@ -146,20 +146,5 @@ impl Queues {
         if *count == 0 {
             self.by_user.remove(user);
         }
-    }
-}
-
-/// Makes a record use another's allocations for equal texts. Queues that are created in bulk differ only in their names.
-fn share_texts(record: &mut QueueRecord, other: &QueueRecord) {
-    for (own, theirs) in [
-        (&mut record.filter, &other.filter),
-        (&mut record.user, &other.user),
-    ] {
-        if own == theirs {
-            *own = theirs.clone();
-        }
-    }
-    if record.options == other.options {
-        record.options = other.options.clone();
     }
 }

@@ -13,7 +13,7 @@ use crate::storage::record::Key;
 
 /// Records about retained messages.
 impl State {
-    pub(crate) fn apply_retained(&mut self, message: &Arc<Message>, live: &mut Liveness) {
+    pub(super) fn apply_retained(&mut self, message: &Arc<Message>, live: &mut Liveness) {
         match self.retained.put(message) {
             Put::Added(before) => {
                 self.large.acquire_of(message);
@@ -27,7 +27,7 @@ impl State {
         }
     }
 
-    pub(crate) fn apply_retained_removed(&mut self, id: MessageId, live: &mut Liveness) {
+    pub(super) fn apply_retained_removed(&mut self, id: MessageId, live: &mut Liveness) {
         match self.retained.remove(id) {
             Some(message) => self.release_retained(&message, live),
             None => live.dead(Key::Retained(id)),

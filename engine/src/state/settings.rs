@@ -56,13 +56,13 @@ impl State {
     }
 
     /// Adds or replaces a run-time setting.
-    pub(crate) fn apply_setting(&mut self, record: &SettingRecord) {
+    pub(super) fn apply_setting(&mut self, record: &SettingRecord) {
         self.made.0.insert(record.id, record.clone());
         self.put_override(record.kind, &record.name, Some(&record.text));
     }
 
     /// Removes a cluster entry, or a run-time setting so that the configured one applies again.
-    pub(crate) fn apply_setting_removed(&mut self, id: SettingId, live: &mut Liveness) {
+    pub(super) fn apply_setting_removed(&mut self, id: SettingId, live: &mut Liveness) {
         if let Some(record) = self.made.0.remove(&id) {
             self.put_override(record.kind, &record.name, None);
         }

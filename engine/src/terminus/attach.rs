@@ -7,26 +7,28 @@ use hind_model::event::{Answer, Event, Refusal};
 use hind_model::terminus::{End, Resumed, TerminusAttach};
 
 use super::Termini;
-use super::detach::end_terminus;
-use super::source::{open_source, resume_source, source_on};
+use super::source::{open_source, source_on};
 use super::termini::{Name, Stage, Terminus};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::delivery::Consumers;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
+use crate::settings::ClusteredSettings;
 use crate::turn::Turn;
 
 impl Termini {
     /// Attaches a link to a new or resumed terminus, and replies with its unsettled deliveries.
     pub(crate) fn attach_terminus(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
         consumers: &mut Consumers,
         link: ConsumerKey,
         attach: &TerminusAttach,
         turn: &mut Turn<'_>,
     ) {
-        let event = match self.try_attach_terminus(router, consumers, link, attach, turn) {
+        let event = match self.try_attach_terminus(router, purges, consumers, link, attach, turn) {
             Ok(resumed) => Event::Answer(attach.ticket, Box::new(Answer::Terminus(resumed))),
             Err(refusal) => Event::Refused(Some(attach.ticket), refusal),
         };
@@ -37,21 +39,22 @@ impl Termini {
 
     fn try_attach_terminus(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
         consumers: &mut Consumers,
         link: ConsumerKey,
         attach: &TerminusAttach,
         turn: &mut Turn<'_>,
     ) -> Result<Resumed, Refusal> {
-        let mut terminus = self.new_terminus(&router.cx, link, attach)?;
-        self.steal(router, &terminus.name, turn);
+        let mut terminus = self.new_terminus(router.cx, link, attach)?;
+        self.steal(router, purges, &terminus.name, turn);
         let place = self.named(&terminus.name);
         let mut before = place.and_then(|place| self.take(place));
         if let Some(other) = before.take_if(|before| before.node != terminus.node) {
-            end_terminus(router, *other, turn);
+            other.end(router, purges, turn);
         }
         if before.is_none() {
-            self.check_memory(&router.cx)?;
+            self.check_memory(&router.cx.settings)?;
         }
         let resumed = match &attach.end {
             End::Target(_) => {
@@ -67,8 +70,9 @@ impl Termini {
                         return Err(refusal);
                     }
                 };
-                let mut source = source_on(router, queue, before.and_then(|it| it.source), turn);
-                let resumed = resume_source(router, link, &mut source, attach, turn);
+                let mut source =
+                    source_on(router, purges, queue, before.and_then(|it| it.source), turn);
+                let resumed = source.resume(router, link, attach, turn);
                 terminus.source = Some(source);
                 resumed
             }
@@ -108,16 +112,22 @@ impl Termini {
         }))
     }
 
-    fn steal(&mut self, router: &mut Router, name: &Name, turn: &mut Turn<'_>) {
+    fn steal(
+        &mut self,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
+        name: &Name,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some((Stage::Attached(link), _)) = self.named(name) {
-            self.suspend(router, link, true, turn);
+            self.suspend(router, purges, link, true, turn);
             let event = Event::Detached(link.1, Refusal::LinkStolen);
             router.cx.send_event(link.0, event, turn);
         }
     }
 
-    pub(super) fn check_memory(&self, cx: &Context) -> Result<(), Refusal> {
-        match self.weight() < cx.settings.limits.terminus_bytes {
+    pub(super) fn check_memory(&self, settings: &ClusteredSettings) -> Result<(), Refusal> {
+        match self.weight() < settings.limits.terminus_bytes {
             true => Ok(()),
             false => Err(Refusal::LimitReached("termini that outlive their links")),
         }

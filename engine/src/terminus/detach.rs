@@ -6,10 +6,11 @@ use hind_model::terminus::ExpiryPolicy;
 use hind_model::time::Instant;
 
 use super::Termini;
-use super::source::{end_source, suspend_source};
+use super::source::suspend_source;
 use super::termini::{Stage, Terminus};
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::turn::Turn;
 
@@ -20,7 +21,8 @@ impl Termini {
     /// Detaches a link and closes its consumer, but keeps its terminus. `lost` means that the client sent no detach.
     pub(crate) fn suspend(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
         link: ConsumerKey,
         lost: bool,
         turn: &mut Turn<'_>,
@@ -29,8 +31,8 @@ impl Termini {
             return;
         };
         if let Some(source) = &mut terminus.source {
-            suspend_source(&mut router.cx, link, source, lost);
-            close_consumer(router, link, lost, turn);
+            suspend_source(&mut router.cx.state, link, source, lost);
+            close_consumer(router, purges, link, lost, turn);
         }
         terminus.stage = match terminus.expiry.policy {
             ExpiryPolicy::LinkDetach => expiring(&terminus, turn),
@@ -43,12 +45,13 @@ impl Termini {
     /// Ends the terminus of a closed link, if it has one.
     pub(crate) fn close_terminus(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
         link: ConsumerKey,
         turn: &mut Turn<'_>,
     ) {
         if let Some(terminus) = self.take_terminus(link) {
-            end_terminus(router, *terminus, turn);
+            terminus.end(router, purges, turn);
         }
     }
 
@@ -60,7 +63,8 @@ impl Termini {
     /// waited for its end. Call it before its consumers are closed.
     pub(crate) fn leave_termini(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
         from: ConnectionId,
         session: Option<SessionId>,
         lost: bool,
@@ -71,7 +75,7 @@ impl Termini {
         let attached = attached.filter(|(_, it)| session.is_none_or(|id| id == it.session));
         for stage in Vec::from_iter(attached.map(|(_, it)| it.stage)) {
             if let Stage::Attached(link) = stage {
-                self.suspend(router, link, lost, turn);
+                self.suspend(router, purges, link, lost, turn);
             }
         }
         let last = session.or(Some(SessionId(u64::MAX)));
@@ -85,20 +89,27 @@ impl Termini {
     }
 
     /// Ends the termini that have timed out.
-    pub(crate) fn expire_termini(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn expire_termini(
+        &mut self,
+        router: &mut Router<'_>,
+        purges: &mut Purges,
+        turn: &mut Turn<'_>,
+    ) {
         let stages = Stage::Expiring(Instant::from_nanos(0))..=Stage::Expiring(turn.now.monotonic);
         let due = self.within(stages).take(PORTION);
         for place in Vec::from_iter(due.map(|(place, _)| place)) {
             if let Some(terminus) = self.take(place) {
-                end_terminus(router, *terminus, turn);
+                terminus.end(router, purges, turn);
             }
         }
     }
 }
 
-pub(super) fn end_terminus(router: &mut Router, terminus: Terminus, turn: &mut Turn<'_>) {
-    if let Some(source) = terminus.source {
-        end_source(router, source, turn);
+impl Terminus {
+    pub(super) fn end(self, router: &mut Router<'_>, purges: &mut Purges, turn: &mut Turn<'_>) {
+        if let Some(source) = self.source {
+            source.end(router, purges, turn);
+        }
     }
 }
 

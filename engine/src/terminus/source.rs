@@ -10,12 +10,13 @@ use hind_model::id::{DeliveryId, QueueId};
 use hind_model::terminus::{Resumed, Tags, TerminusAttach};
 
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::leave_queue;
 use crate::delivery::settle::try_settle;
 use crate::queue::consumer::Unsettled;
+use crate::queue_operation::Purges;
 use crate::routing::Router;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// The state that a source keeps between consumers.
@@ -31,7 +32,7 @@ pub(super) struct Source {
 
 /// Opens the link's consumer. A resumed temporary subscription has no name to look up, so it reuses the source's queue.
 pub(super) fn open_source(
-    router: &mut Router,
+    router: &mut Router<'_>,
     consumers: &mut Consumers,
     link: ConsumerKey,
     open: &ConsumerOpen,
@@ -41,32 +42,33 @@ pub(super) fn open_source(
     debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
     let mut open = open.clone();
     if let Some(queue) = before.and_then(|source| router.cx.state.queues.get(source.queue))
-        && queue.temporary
+        && queue.is_temporary()
         && open.subscription == Subscription::Temporary
     {
         open.address = queue.name().clone();
         open.subscription = Subscription::Existing;
     }
     let queue = consumers.try_open_consumer(router, link.0, link.1, &open, turn)?;
-    consumers.configure_consumer(&mut router.cx, link, queue, &open, None);
-    consumers.activate_consumer(&mut router.cx, link, queue, turn);
+    consumers.configure_consumer(router.cx, link, queue, &open, None);
+    consumers.activate_consumer(router.cx, link, queue, turn);
     Ok(queue)
 }
 
 /// The previous source if it is on this queue, or else a new one.
 pub(super) fn source_on(
-    router: &mut Router,
+    router: &mut Router<'_>,
+    purges: &mut Purges,
     queue: QueueId,
     before: Option<Source>,
     turn: &mut Turn<'_>,
 ) -> Source {
     match before {
         Some(source) if source.queue == queue => return source,
-        Some(other) => end_source(router, other, turn),
+        Some(other) => other.end(router, purges, turn),
         None => {}
     }
     if let Some(queue) = router.cx.state.queues.get_mut(queue) {
-        queue.sources += 1;
+        queue.add_source();
     }
     Source {
         queue,
@@ -76,55 +78,78 @@ pub(super) fn source_on(
     }
 }
 
-/// Reconciles the unsettled deliveries of both ends [AMQP 3.4.6]. The client's outcomes are applied, deliveries that it
-/// holds without an outcome are resent under the same tag, and those that it never received return to the queue.
-pub(super) fn resume_source(
-    router: &mut Router,
-    link: ConsumerKey,
-    source: &mut Source,
-    attach: &TerminusAttach,
-    turn: &mut Turn<'_>,
-) -> Resumed {
-    let (tags, unsettled) = (source.tags, std::mem::take(&mut source.unsettled));
-    let named: BTreeMap<_, _> = attach
-        .unsettled
-        .iter()
-        .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
-        .collect();
-    let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
-    if let Some(queue) = router.cx.state.queues.get_mut(source.queue) {
-        queue.resume(link, unsettled);
-    }
-    // A client that lists no deliveries may have crashed on one of them.
-    let unseen = if named.is_empty() {
-        source.outcome
-    } else {
-        Outcome::Released
-    };
-    let (mut again, mut undecided) = (Vec::new(), Vec::new());
-    for delivery in deliveries {
-        match named.get(&delivery) {
-            Some(Some(outcome)) => settle_resumed(router, link, delivery, *outcome, attach, turn),
-            Some(None) => again.push(delivery),
-            None if attach.is_incomplete => undecided.push(delivery),
-            None => settle_resumed(router, link, delivery, unseen, attach, turn),
+impl Source {
+    /// Reconciles the unsettled deliveries of both ends [AMQP 3.4.6]. The client's outcomes are applied, deliveries that it
+    /// holds without an outcome are resent under the same tag, and those that it never received return to the queue.
+    pub(super) fn resume(
+        &mut self,
+        router: &mut Router<'_>,
+        link: ConsumerKey,
+        attach: &TerminusAttach,
+        turn: &mut Turn<'_>,
+    ) -> Resumed {
+        let (tags, unsettled) = (self.tags, std::mem::take(&mut self.unsettled));
+        let named: BTreeMap<_, _> = attach
+            .unsettled
+            .iter()
+            .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
+            .collect();
+        let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
+        if let Some(queue) = router.cx.state.queues.get_mut(self.queue) {
+            queue.resume(link, unsettled);
+        }
+        // A client that lists no deliveries may have crashed on one of them.
+        let unseen = if named.is_empty() {
+            self.outcome
+        } else {
+            Outcome::Released
+        };
+        let (mut again, mut undecided) = (Vec::new(), Vec::new());
+        for delivery in deliveries {
+            match named.get(&delivery) {
+                Some(Some(outcome)) => {
+                    settle_resumed(router, link, delivery, *outcome, attach, turn)
+                }
+                Some(None) => again.push(delivery),
+                None if attach.is_incomplete => undecided.push(delivery),
+                None => settle_resumed(router, link, delivery, unseen, attach, turn),
+            }
+        }
+        let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
+        let resumed = Resumed::listing(left, attach.room);
+        if let Some(consumer) = router.cx.consumer_mut(link) {
+            consumer.resumed = again.into();
+            consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
+        }
+        Resumed {
+            tags,
+            last,
+            ..resumed
         }
     }
-    let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
-    let resumed = Resumed::listing(left, attach.room);
-    if let Some(consumer) = router.cx.consumer_mut(link) {
-        consumer.resumed = again.into();
-        consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
-    }
-    Resumed {
-        tags,
-        last,
-        ..resumed
+
+    /// Ends a source that was not resumed, with the effects that closing its consumer would have had.
+    pub(super) fn end(mut self, router: &mut Router<'_>, purges: &mut Purges, turn: &mut Turn<'_>) {
+        let Some(queue) = router.cx.state.queues.get_mut(self.queue) else {
+            return;
+        };
+        queue.remove_source();
+        let unsettled = self.unsettled.drain();
+        unsettled.iter().for_each(|id| queue.unreserve(*id));
+        leave_queue(
+            router,
+            purges,
+            None,
+            self.queue,
+            unsettled,
+            self.outcome,
+            turn,
+        );
     }
 }
 
 fn settle_resumed(
-    router: &mut Router,
+    router: &mut Router<'_>,
     link: ConsumerKey,
     delivery: DeliveryId,
     outcome: Outcome,
@@ -143,24 +168,18 @@ fn settle_resumed(
 }
 
 /// Takes over the unsettled deliveries of a consumer that is about to close.
-pub(super) fn suspend_source(cx: &mut Context, link: ConsumerKey, source: &mut Source, lost: bool) {
+pub(super) fn suspend_source(
+    state: &mut State,
+    link: ConsumerKey,
+    source: &mut Source,
+    lost: bool,
+) {
     source.outcome = if lost {
         Outcome::Failed
     } else {
         Outcome::Released
     };
-    if let Some(queue) = cx.state.queues.get_mut(source.queue) {
+    if let Some(queue) = state.queues.get_mut(source.queue) {
         source.unsettled = queue.suspend(link);
     }
-}
-
-/// Ends a source that was not resumed, with the effects that closing its consumer would have had.
-pub(super) fn end_source(router: &mut Router, mut source: Source, turn: &mut Turn<'_>) {
-    let Some(queue) = router.cx.state.queues.get_mut(source.queue) else {
-        return;
-    };
-    queue.sources -= 1;
-    let unsettled = source.unsettled.drain();
-    unsettled.iter().for_each(|id| queue.unreserve(*id));
-    leave_queue(router, None, source.queue, unsettled, source.outcome, turn);
 }

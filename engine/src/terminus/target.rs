@@ -10,7 +10,7 @@ use hind_model::terminus::{Resumed, Tag, TerminusAttach};
 use super::Termini;
 use super::termini::Terminus;
 use crate::consumer_key::ConsumerKey;
-use crate::context::Context;
+use crate::settings::ClusteredSettings;
 
 impl Terminus {
     /// Forgets the deliveries that the sender no longer lists, which it has settled [AMQP 2.6.13], and reports the rest.
@@ -25,9 +25,13 @@ impl Terminus {
 
 impl Termini {
     /// Whether the target of this link may record one more delivery.
-    pub(crate) fn admit_transfer(&self, cx: &Context, link: ConsumerKey) -> Result<(), Refusal> {
+    pub(crate) fn admit_transfer(
+        &self,
+        settings: &ClusteredSettings,
+        link: ConsumerKey,
+    ) -> Result<(), Refusal> {
         match self.of(link) {
-            Some(_) => self.check_memory(cx),
+            Some(_) => self.check_memory(settings),
             // The link that holds the terminus now was told that this delivery has not arrived, and sends it again.
             None => Err(Refusal::LinkStolen),
         }

@@ -21,6 +21,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::session::transaction::{Association, Transaction};
+use crate::state::State;
 use crate::turn::Turn;
 
 /// A branch that is not prepared.
@@ -126,7 +127,7 @@ impl Transactions {
     /// track of it.
     pub(super) fn start_branch(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
@@ -136,17 +137,17 @@ impl Transactions {
         if !xid.is_valid() {
             return Err(Refusal::Xa(XaError::Failed));
         }
-        if let Some((before, association)) = association_of(&router.cx, from, session) {
+        if let Some((before, association)) = association_of(router.cx, from, session) {
             let (before_xid, over) = (association.xid.clone(), association.over.is_some());
-            dissociate(&mut router.cx, from, before);
+            dissociate(router.cx, from, before);
             if !over {
                 self.undo_branch(router, &before_xid, XaError::Protocol, turn);
             }
         }
-        if self.branches.contains(xid) || router.cx.state.prepared.named(xid).is_some() {
+        if self.branches.contains(xid) || router.cx.state.prepared().named(xid).is_some() {
             return Err(Refusal::Xa(XaError::Duplicate));
         }
-        if self.branches.len() + router.cx.state.prepared.len()
+        if self.branches.len() + router.cx.state.prepared().len()
             >= router.cx.settings.limits.branches
         {
             return Err(Refusal::LimitReached(
@@ -164,9 +165,9 @@ impl Transactions {
         };
         self.branches.by_xid.insert(xid.clone(), branch);
         self.branches.deadlines.insert((deadline, xid.clone()));
-        let begun = self.associate(&mut router.cx, from, session, id, xid.clone());
+        let begun = self.associate(router.cx, from, session, id, xid.clone());
         if begun.is_err() {
-            self.take_branch(&mut router.cx, xid, XaError::Protocol);
+            self.take_branch(router.cx, xid, XaError::Protocol);
         }
         begun
     }
@@ -181,7 +182,7 @@ impl Transactions {
         id: TransactionId,
         resumes: bool,
     ) -> Result<(), Refusal> {
-        self.check_known(cx, &xid)?;
+        self.check_known(&cx.state, &xid)?;
         let is_busy = association_of(cx, from, session).is_some();
         if is_busy || self.branches.is_suspended(&xid) != resumes {
             return Err(Refusal::Xa(XaError::Protocol));
@@ -190,11 +191,11 @@ impl Transactions {
     }
 
     /// Refuses a branch that is unknown or already prepared.
-    fn check_known(&self, cx: &Context, xid: &Xid) -> Result<(), Refusal> {
+    fn check_known(&self, state: &State, xid: &Xid) -> Result<(), Refusal> {
         if self.branches.contains(xid) {
             return Ok(());
         }
-        let prepared = cx.state.prepared.named(xid).is_some();
+        let prepared = state.prepared().named(xid).is_some();
         Err(Refusal::Xa(match prepared {
             true => XaError::Protocol,
             false => XaError::Unknown,
@@ -236,7 +237,7 @@ impl Transactions {
         {
             return Err(Refusal::Xa(over));
         }
-        self.check_known(cx, xid)?;
+        self.check_known(&cx.state, xid)?;
         let branch = self.branches.get_mut(xid).map_err(Refusal::Xa)?;
         branch.suspended = false;
         if failed {
@@ -262,13 +263,19 @@ impl Transactions {
                 association.over.get_or_insert(why);
             }
         }
-        release_bodies(cx, &branch.transaction.operations);
+        release_bodies(&mut cx.state, &branch.transaction.operations);
         Some(branch.transaction)
     }
 
     /// Removes a branch and rolls it back.
-    fn undo_branch(&mut self, router: &mut Router, xid: &Xid, why: XaError, turn: &mut Turn<'_>) {
-        if let Some(transaction) = self.take_branch(&mut router.cx, xid, why) {
+    fn undo_branch(
+        &mut self,
+        router: &mut Router<'_>,
+        xid: &Xid,
+        why: XaError,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(transaction) = self.take_branch(router.cx, xid, why) {
             undo_operations(router, None, transaction.operations, turn);
         }
     }
@@ -298,7 +305,7 @@ impl Transactions {
     /// Rolls back the branches in which a lost session, or any open session of a lost connection, has taken part.
     pub(crate) fn lose_branches(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         session: Option<SessionId>,
         turn: &mut Turn<'_>,
@@ -319,7 +326,7 @@ impl Transactions {
         }
     }
 
-    pub(super) fn time_out_branches(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(super) fn time_out_branches(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some((deadline, xid)) = self.branches.deadlines.first().cloned() {
             if deadline > turn.now.monotonic || router.cx.is_exhausted() {
                 break;

@@ -17,9 +17,12 @@ use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::audit_messages::TransactionStep;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
+use crate::flow_control::FlowControl;
 use crate::notice::Notice;
 use crate::routing::Router;
+use crate::routing::stamp::stamp;
 use crate::session::transaction::{Operation, Transaction};
+use crate::state::State;
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
@@ -59,7 +62,8 @@ impl Transactions {
     /// Adds a send to a transaction. It is checked now and routed at commit.
     pub(crate) fn send_in_transaction(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
         from: ConnectionId,
         session: SessionId,
         mut send: Send,
@@ -69,8 +73,9 @@ impl Transactions {
             return Err(Refusal::Unknown("transaction"));
         };
         let checked = router.target(from, session, &send, turn);
-        let checked = checked.and_then(|to| Ok((to, router.admit_send(from, &send, to, turn)?)));
-        let open = self.open_transaction(&mut router.cx, from, transaction)?;
+        let checked =
+            checked.and_then(|to| Ok((to, router.admit_send(flow, from, &send, to, turn)?)));
+        let open = self.open_transaction(router.cx, from, transaction)?;
         let target = match checked {
             Ok((target, Verdict::Accept)) => target,
             Ok((_, Verdict::Drop)) => return Ok(()),
@@ -80,11 +85,18 @@ impl Transactions {
                 return Err(refusal);
             }
         };
-        send.message = router.stamp(send.message, from, session, target, turn.now.wall);
+        send.message = stamp(
+            router.cx,
+            send.message,
+            from,
+            session,
+            target,
+            turn.now.wall,
+        );
         let audited = router.cx.settings.audit.message;
         let audited = audited.then(|| Operation::Send(send.clone()));
         let size = send.message.size();
-        let open = self.reserve_operation(&mut router.cx, from, transaction, size)?;
+        let open = self.reserve_operation(router.cx, from, transaction, size)?;
         open.bytes += size;
         let body = send.message.body.large();
         open.operations.push(Operation::Send(send));
@@ -104,26 +116,27 @@ impl Transactions {
     /// The consumer, its deliveries or the transaction are unknown, or the transaction is full.
     pub(crate) fn settle_in_transaction(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         key: ConsumerKey,
         transaction: TransactionId,
         settle: Settle,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let (from, queue) = (key.0, consumer_queue(&router.cx, key)?);
+        let (from, queue) = (key.0, consumer_queue(router.cx, key)?);
         // Checked first, so that refused deliveries stay with the consumer.
-        if let Err(refusal) = self.reserve_operation(&mut router.cx, from, transaction, 0) {
+        if let Err(refusal) = self.reserve_operation(router.cx, from, transaction, 0) {
             if let Refusal::Xa(_) = refusal {
                 settle_in_rolled_back_branch(router, key, queue, settle.deliveries, turn);
             }
             return Err(refusal);
         }
-        let kept = keep::to_keep(&mut router.cx, key, settle.deliveries);
-        let Some(messages) = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?
+        let kept = keep::to_keep(router.cx, key, settle.deliveries);
+        let Some(messages) =
+            take_deliveries(&mut router.cx.state, key, queue, settle, turn.now.wall)?
         else {
             return Ok(());
         };
-        keep::remember(&mut router.cx, key, queue, kept, &messages, turn);
+        keep::remember(router.cx, key, queue, kept, &messages, turn);
         let operation = Operation::Settle {
             queue,
             messages: messages.into_vec(),
@@ -133,7 +146,7 @@ impl Transactions {
             let step = TransactionStep::Added(transaction);
             router.cx.audit_operation(from, &operation, step, turn);
         }
-        self.reserve_operation(&mut router.cx, from, transaction, 0)?
+        self.reserve_operation(router.cx, from, transaction, 0)?
             .operations
             .push(operation);
         // The limit of unsettled deliveries may have held the consumer back.
@@ -157,28 +170,35 @@ impl Transactions {
     /// Commits a local transaction, or rolls it back if the commit is refused.
     pub(crate) fn commit_transaction(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         from: ConnectionId,
         id: TransactionId,
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(transaction) = self.take_transaction(&mut router.cx, from, id) else {
+        let Some(transaction) = self.take_transaction(router.cx, from, id) else {
             let refusal = Refusal::Unknown("transaction");
             router.cx.answer(from, ticket, Err(refusal), turn);
             return;
         };
         if self
             .large_commits
-            .is_large(&mut router.cx, &transaction.operations)
+            .is_large(&mut router.cx.state, &transaction.operations)
         {
             let requester = Requester::local(from, transaction.session, ticket);
             return self
                 .large_commits
-                .begin(router, requester, transaction, None, turn);
+                .begin(router, flow, requester, transaction, None, turn);
         }
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
-        let targets = match commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn) {
+        let targets = match commit_refusal(
+            &router.cx.state,
+            flow,
+            &transaction,
+            super::COPIES_AT_COMMIT,
+            turn,
+        ) {
             Some(refusal) => Err(refusal),
             None => targets_of(
                 router,
@@ -205,14 +225,14 @@ impl Transactions {
     /// Rolls back a local transaction: on request, when its session closes, or on timeout.
     pub(crate) fn rollback_transaction(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         id: TransactionId,
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
         let result = self
-            .take_transaction(&mut router.cx, from, id)
+            .take_transaction(router.cx, from, id)
             .map(|transaction| {
                 if router.cx.settings.audit.message {
                     for operation in &transaction.operations {
@@ -227,7 +247,7 @@ impl Transactions {
     }
 
     /// Rolls back the transactions and branches that have timed out. A later commit is refused.
-    pub(crate) fn time_out_transactions(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn time_out_transactions(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         while let Some((deadline, client, id)) = self.deadlines.first().copied() {
             if deadline > turn.now.monotonic || router.cx.is_exhausted() {
                 break;
@@ -287,19 +307,19 @@ impl Transactions {
         let transaction = client.transactions.remove(&id)?;
         let deadline = (transaction.deadline, from, id);
         self.deadlines.remove(&deadline);
-        release_bodies(cx, &transaction.operations);
+        release_bodies(&mut cx.state, &transaction.operations);
         Some(transaction)
     }
 }
 
 /// Releases a transaction's references to large bodies. A new owner must acquire them before the turn ends.
-pub(super) fn release_bodies(cx: &mut Context, operations: &[Operation]) {
-    if cx.state.large.is_unused() {
+pub(super) fn release_bodies(state: &mut State, operations: &[Operation]) {
+    if state.large.is_unused() {
         return;
     }
     for operation in operations {
         if let Operation::Send(send) = operation {
-            cx.state.large.release_of(&send.message);
+            state.large.release_of(&send.message);
         }
     }
 }

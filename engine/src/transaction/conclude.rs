@@ -9,9 +9,12 @@ use super::branches::is_associated;
 use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use super::large_commit::Requester;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
+use crate::routed::is_duplicate;
 use crate::routing::{Router, Target};
 use crate::session::Session;
 use crate::session::transaction::Operation;
+use crate::state::State;
 use crate::storage::record::{Heuristic, PreparedRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -33,17 +36,17 @@ impl Transactions {
     /// Commits a prepared branch or, with `one_phase`, one that is not prepared.
     pub(super) fn commit_branch(
         &mut self,
-        router: &mut Router,
-        from: ConnectionId,
-        session: SessionId,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        (from, session): (ConnectionId, SessionId),
         xid: &Xid,
         one_phase: bool,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
         router.cx.wait_for_everything(from, turn);
-        self.check_idle(&router.cx, from, session, xid)?;
+        self.check_idle(router.cx, from, session, xid)?;
         if !self.branches.contains(xid) {
-            let id = prepared_id(&router.cx, xid)?;
+            let id = prepared_id(&router.cx.state, xid)?;
             if one_phase {
                 return Err(XaError::Protocol);
             }
@@ -60,9 +63,15 @@ impl Transactions {
         if !one_phase {
             return Err(XaError::Protocol);
         }
-        let transaction = self.take_branch(&mut router.cx, xid, XaError::Protocol);
+        let transaction = self.take_branch(router.cx, xid, XaError::Protocol);
         let transaction = transaction.ok_or(XaError::Unknown)?;
-        let refusal = commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn);
+        let refusal = commit_refusal(
+            &router.cx.state,
+            flow,
+            &transaction,
+            super::COPIES_AT_COMMIT,
+            turn,
+        );
         let refused = refusal.is_some();
         let operations = transaction.operations;
         let targets = match refused {
@@ -84,19 +93,19 @@ impl Transactions {
     /// Rolls back a branch, prepared or not.
     pub(super) fn rollback_branch(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
         router.cx.wait_for_everything(from, turn);
-        self.check_idle(&router.cx, from, session, xid)?;
-        if let Some(transaction) = self.take_branch(&mut router.cx, xid, XaError::Protocol) {
+        self.check_idle(router.cx, from, session, xid)?;
+        if let Some(transaction) = self.take_branch(router.cx, xid, XaError::Protocol) {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Ok(());
         }
-        let id = prepared_id(&router.cx, xid)?;
+        let id = prepared_id(&router.cx.state, xid)?;
         end_prepared(
             router,
             Some(from),
@@ -115,14 +124,14 @@ impl Transactions {
     /// The branch is unknown or already has a heuristic outcome.
     pub(crate) fn end_branch_heuristically(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         operator: Option<ConnectionId>,
         xid: &Xid,
         how: Heuristic,
         turn: &mut Turn<'_>,
     ) -> Result<(), XaError> {
-        let cx = &mut router.cx;
-        let id = prepared_id(cx, xid)?;
+        let cx = &mut *router.cx;
+        let id = prepared_id(&cx.state, xid)?;
         let record = cx.state.prepared_record(id).ok_or(XaError::Unknown)?;
         let last = Record::Prepared(PreparedRecord {
             heuristic: Some(how),
@@ -130,7 +139,7 @@ impl Transactions {
             ..record
         });
         let commits = how == Heuristic::Committed;
-        if cx.state.prepared.link_of(id).is_some() {
+        if cx.state.prepared().link_of(id).is_some() {
             let requester = operator.map(Requester::operator);
             self.large_commits
                 .decide(cx, requester, id, commits, last, turn);
@@ -142,8 +151,8 @@ impl Transactions {
 }
 
 /// The id of a prepared branch that has no heuristic outcome.
-pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError> {
-    let (record, _) = cx.state.prepared.named(xid).ok_or(XaError::Unknown)?;
+pub(super) fn prepared_id(state: &State, xid: &Xid) -> Result<PreparedId, XaError> {
+    let (record, _) = state.prepared().named(xid).ok_or(XaError::Unknown)?;
     match record.heuristic {
         None => Ok(record.id),
         Some(Heuristic::Committed) => Err(XaError::HeuristicallyCommitted),
@@ -154,7 +163,7 @@ pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError
 /// The targets of a branch's sends, or `None` if one of them has none any more. Permissions were checked at the send, and
 /// the branch's sessions may have closed, so this uses the broker's own session.
 pub(super) fn targets_of_branch(
-    router: &mut Router,
+    router: &mut Router<'_>,
     operations: &[Operation],
     turn: &mut Turn<'_>,
 ) -> Option<Vec<Target>> {
@@ -171,7 +180,7 @@ pub(super) fn forget_branch(
     turn: &mut Turn<'_>,
 ) -> Result<(), XaError> {
     cx.wait_for_everything(from, turn);
-    let branch = cx.state.prepared.named(xid);
+    let branch = cx.state.prepared().named(xid);
     let over = branch.filter(|(record, _)| record.heuristic.is_some());
     let id = over.ok_or(XaError::Unknown)?.0.id;
     let sync = cx.settings.sync_transactional;
@@ -181,14 +190,14 @@ pub(super) fn forget_branch(
 
 /// Commits or rolls back a prepared branch, atomically with the record `last`.
 pub(super) fn end_prepared(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     id: PreparedId,
     commits: bool,
     last: Record,
     turn: &mut Turn<'_>,
 ) {
-    let operations = router.cx.state.prepared.operations(id);
+    let operations = router.cx.state.prepared().operations(id);
     let unit = Unit::from_iter([last]);
     if commits {
         let (operations, targets) = locate_prepared(router, operations, turn);
@@ -203,7 +212,7 @@ pub(super) fn end_prepared(
 /// The operations of a prepared branch and the targets of its sends. The commit cannot be refused, so this drops a message
 /// whose destination was deleted and cannot be auto-created, or whose duplicate id was used meanwhile.
 fn locate_prepared(
-    router: &mut Router,
+    router: &mut Router<'_>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
 ) -> (Vec<Operation>, Vec<Target>) {
@@ -211,7 +220,7 @@ fn locate_prepared(
     router.on_behalf(Session::internal(), |router, from, session| {
         for operation in operations {
             if let Operation::Send(send) = &operation {
-                if router.is_duplicate(&send.message) {
+                if is_duplicate(&router.cx.state, &send.message) {
                     continue;
                 }
                 let Ok(target) = router.locate(from, session, send, turn) else {

@@ -13,40 +13,43 @@ use hind_model::id::{ConnectionId, QueueId, SessionId};
 use super::keep;
 use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
+use crate::flow_control::FlowControl;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
-use crate::routing;
-use crate::routing::{Routed, Router, Target};
+use crate::routed::{Routed, duplicate_id, is_duplicate};
+use crate::routing::{Router, Target};
 use crate::session::transaction::{Operation, Transaction};
+use crate::state::State;
 use crate::turn::{Turn, Unit};
 
 /// Why a transaction cannot be committed, if it cannot: it has already failed, the disk lacks space for `copies` copies of
 /// its messages, or a duplicate id is known to the address or occurs twice in the transaction.
 pub(super) fn commit_refusal(
-    router: &Router,
+    state: &State,
+    flow: &FlowControl,
     transaction: &Transaction,
     copies: u64,
     turn: &Turn<'_>,
 ) -> Option<Refusal> {
-    let duplicate = || duplicate_refusal(router, &transaction.operations, &mut BTreeSet::new());
-    early_refusal(router, transaction, copies, turn).or_else(duplicate)
+    let duplicate = || duplicate_refusal(state, &transaction.operations, &mut BTreeSet::new());
+    early_refusal(state, flow, transaction, copies, turn).or_else(duplicate)
 }
 
 /// The causes of [`commit_refusal`] that need no pass over the operations.
 pub(super) fn early_refusal(
-    router: &Router,
+    state: &State,
+    flow: &FlowControl,
     transaction: &Transaction,
     copies: u64,
     turn: &Turn<'_>,
 ) -> Option<Refusal> {
-    let (flow, cx) = (&router.flow, &router.cx);
-    let lacks_space = || flow.lacks_disk_space(cx, transaction, copies, turn.storage);
+    let lacks_space = || flow.lacks_disk_space(state, transaction, copies, turn.storage);
     transaction.failed.clone().or_else(lacks_space)
 }
 
 /// Refuses a duplicate id that the address knows or that is in `own`, to which it adds those of the operations.
 pub(super) fn duplicate_refusal(
-    router: &Router,
+    state: &State,
     operations: &[Operation],
     own: &mut BTreeSet<(Arc<str>, Bytes)>,
 ) -> Option<Refusal> {
@@ -54,10 +57,10 @@ pub(super) fn duplicate_refusal(
         let Operation::Send(send) = operation else {
             continue;
         };
-        let Some(id) = routing::duplicate_id(&send.message) else {
+        let Some(id) = duplicate_id(&send.message) else {
             continue;
         };
-        if router.is_duplicate(&send.message) || !own.insert((send.message.address.clone(), id)) {
+        if is_duplicate(state, &send.message) || !own.insert((send.message.address.clone(), id)) {
             return Some(Refusal::DuplicateId(send.message.address.clone()));
         }
     }
@@ -66,7 +69,7 @@ pub(super) fn duplicate_refusal(
 
 /// The targets of the sends among `operations`, in order.
 pub(super) fn targets_of(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     session: SessionId,
     operations: &[Operation],
@@ -83,7 +86,7 @@ pub(super) fn targets_of(
 
 /// Applies the operations, atomically with the records already in `unit`. `targets` has one entry for each send.
 pub(super) fn apply_operations(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     operations: Vec<Operation>,
     targets: Vec<Target>,
@@ -98,7 +101,7 @@ pub(super) fn apply_operations(
             queue, messages, ..
         } = &mut operation
         {
-            keep::conclude(&mut router.cx, *queue, messages, Conclusion::Settled, turn);
+            keep::conclude(router.cx, *queue, messages, Conclusion::Settled, turn);
         }
         match operation {
             Operation::Send(send) => {
@@ -120,7 +123,7 @@ pub(super) fn apply_operations(
                 }
                 let why = Departure::Acknowledged;
                 for message in messages {
-                    remove_message(&mut router.cx, queue, message, why, &mut unit, turn);
+                    remove_message(router.cx, queue, message, why, &mut unit, turn);
                 }
             }
             Operation::Settle {
@@ -133,7 +136,7 @@ pub(super) fn apply_operations(
     let sync = router.cx.settings.sync_transactional;
     router.cx.commit(from, &unit, sync, turn);
     for one in routed {
-        router.enqueue_routed(from, one, turn);
+        one.enqueue(router.cx, router.pages, from, turn);
     }
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);
@@ -143,7 +146,7 @@ pub(super) fn apply_operations(
 /// Discards the operations. Each delivery that they settled counts as a failed attempt, unless its consumer keeps it. What
 /// exceeds the work budget is left for later turns.
 pub(crate) fn undo_operations(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     operations: Vec<Operation>,
     turn: &mut Turn<'_>,
@@ -178,7 +181,7 @@ fn settled_queues(operations: &[Operation]) -> Vec<QueueId> {
 }
 
 fn undo_operation(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: Option<ConnectionId>,
     operation: Operation,
     turn: &mut Turn<'_>,
@@ -191,13 +194,13 @@ fn undo_operation(
     } = operation
     {
         let conclusion = from.map_or(Conclusion::Requeued, |_| Conclusion::Kept);
-        keep::conclude(&mut router.cx, queue, &mut messages, conclusion, turn);
+        keep::conclude(router.cx, queue, &mut messages, conclusion, turn);
         settle_messages(router, from, queue, &messages, Outcome::Failed, false, turn);
     }
 }
 
 /// Continues the settlements and rollbacks that earlier turns have left, each in its turn.
-pub(crate) fn continue_settlements(router: &mut Router, turn: &mut Turn<'_>) {
+pub(crate) fn continue_settlements(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     while !router.cx.is_exhausted()
         && let Some(mut job) = router.cx.settlements.pop_front()
     {

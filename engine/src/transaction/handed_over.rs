@@ -10,7 +10,10 @@ use hind_model::message::properties::{ACKNOWLEDGE_ON, ROUTE_TO};
 use hind_model::message::{Message, Value};
 
 use super::{Operation, Transactions};
-use crate::routing::{Routed, Router, forwarded};
+use crate::context::Context;
+use crate::flow_control::FlowControl;
+use crate::routed::Routed;
+use crate::routing::{Router, forwarded};
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
@@ -21,7 +24,8 @@ impl Transactions {
     /// its prepare leaves nothing, because the other node still has the message and sends it again.
     pub(crate) fn send_forwarded(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &mut FlowControl,
         from: ConnectionId,
         session: SessionId,
         mut send: Send,
@@ -31,14 +35,14 @@ impl Transactions {
         let (acknowledged, is_sent) =
             forwarded::prepare_for_transaction(router, from, session, &mut send, turn);
         for queue in acknowledged {
-            let open = self.reserve_operation(&mut router.cx, from, transaction, 0)?;
+            let open = self.reserve_operation(router.cx, from, transaction, 0)?;
             open.operations.push(pending_acknowledgement(&send, queue));
             if let Some(large) = send.message.body.large() {
                 router.cx.state.large.acquire(large.id);
             }
         }
         match is_sent {
-            true => self.send_in_transaction(router, from, session, send, turn),
+            true => self.send_in_transaction(router, flow, from, session, send, turn),
             false => Ok(()),
         }
     }
@@ -46,7 +50,7 @@ impl Transactions {
     /// Before a member's prepare: stores the messages that the branch acknowledges, and adds their acknowledgements.
     pub(super) fn store_acknowledged(
         &mut self,
-        router: &mut Router,
+        cx: &mut Context,
         from: ConnectionId,
         xid: &Xid,
         turn: &mut Turn<'_>,
@@ -58,8 +62,8 @@ impl Transactions {
                 && let Some(Value::Long(queue)) = send.message.properties.get(ACKNOWLEDGE_ON)
             {
                 let queue = QueueId(queue.cast_unsigned());
-                let message = store_reserved(router, from, &send.message, queue, turn);
-                router.cx.state.large.release_of(&send.message);
+                let message = store_reserved(cx, from, &send.message, queue, turn);
+                cx.state.large.release_of(&send.message);
                 *operation = Operation::acknowledgement(queue, message);
             }
         }
@@ -78,13 +82,12 @@ fn pending_acknowledgement(send: &Send, queue: QueueId) -> Operation {
 
 /// Stores a copy of a message on a queue, as if it had been delivered.
 fn store_reserved(
-    router: &mut Router,
+    cx: &mut Context,
     from: ConnectionId,
     message: &Message,
     queue: QueueId,
     turn: &mut Turn<'_>,
 ) -> MessageId {
-    let cx = &mut router.cx;
     let copy = Message {
         id: MessageId(cx.new_id(turn)),
         properties: message.properties.without_forwarding_headers(),

@@ -119,11 +119,7 @@ pub(crate) fn count_attempt(cx: &mut Context, key: ConsumerKey, delivery: Delive
         .consumer_mut(key)
         .and_then(|it| it.unsettled.message(delivery));
     let queue = cx.queue_of(key).and_then(|id| cx.state.queues.get_mut(id));
-    if let Some(entry) = queue
-        .zip(message)
-        .and_then(|(queue, id)| queue.entry_mut(id))
-    {
-        // Far from the end of the range, to which redelivery adds.
-        entry.attempts = (entry.attempts + 1).min(u32::MAX / 2);
+    if let Some((queue, id)) = queue.zip(message) {
+        queue.count_attempt(id);
     }
 }

@@ -25,9 +25,9 @@ impl LargeCommits {
         last: Record,
         turn: &mut Turn<'_>,
     ) {
-        let link = cx.state.prepared.link_of(branch);
+        let link = cx.state.prepared().link_of(branch);
         let (link, name) = link.expect("the branch is stored in parts");
-        let parts = cx.state.prepared.inner_parts(name.commit);
+        let parts = cx.state.prepared().inner_parts(name.commit);
         let mut parts: Vec<PreparedId> = parts.map(|(record, _)| record.id).collect();
         let mut unit = Unit::from_iter([last, Record::PreparedEnded(link)]);
         if commits {
@@ -67,7 +67,7 @@ pub(super) fn write_link(
 
 /// Rewrites each branch that is stored in parts as an ordinary one. A backup of level 1 would commit it without its parts.
 pub(super) fn join_all(cx: &mut Context, turn: &mut Turn<'_>) {
-    let prepared = &cx.state.prepared;
+    let prepared = cx.state.prepared();
     let branches = prepared.of_clients();
     let linked = branches.filter_map(|(it, _)| Some((it.clone(), prepared.link_of(it.id)?.0)));
     for (record, link) in Vec::from_iter(linked) {
@@ -78,7 +78,7 @@ pub(super) fn join_all(cx: &mut Context, turn: &mut Turn<'_>) {
 fn join(cx: &mut Context, mut record: PreparedRecord, link: PreparedId, turn: &mut Turn<'_>) {
     let mut unit = Unit::from_iter([Record::PreparedEnded(link)]);
     let (mut sends, mut volatile) = (Vec::new(), Vec::new());
-    for (part, content) in cx.state.prepared.contents(record.id) {
+    for (part, content) in cx.state.prepared().contents(record.id) {
         unit.push(Record::PreparedEnded(part.id));
         record.acknowledged.extend(&part.acknowledged);
         sends.extend(content.sends().cloned());
@@ -92,5 +92,5 @@ fn join(cx: &mut Context, mut record: PreparedRecord, link: PreparedId, turn: &m
     }
     unit.push(Record::Prepared(PreparedRecord { id, ..record }));
     cx.commit(None, &unit, true, turn);
-    cx.state.prepared.add_volatile(id, volatile);
+    cx.state.keep_volatile_operations(id, volatile);
 }

@@ -19,8 +19,10 @@ use super::end::{duplicate_refusal, early_refusal, targets_of, undo_operations};
 use super::large_branch::{join_all, write_link};
 use super::prepare::write_prepared;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
+use crate::state::State;
 use crate::state::commit_part::{BranchName, Decision};
 use crate::storage::record::{CommitPart, PartKind, Record};
 use crate::storage::{Level, Position};
@@ -123,14 +125,14 @@ impl LargeCommits {
     }
 
     /// Whether these operations are too much work for one turn.
-    pub(super) fn is_large(&self, cx: &mut Context, operations: &[Operation]) -> bool {
-        let most = cx.state.work.portion().saturating_mul(2);
+    pub(super) fn is_large(&self, state: &mut State, operations: &[Operation]) -> bool {
+        let most = state.work.portion().saturating_mul(2);
         if self.is_disabled || most == usize::MAX {
             return false;
         }
         let mut total = 0;
         operations.iter().any(|operation| {
-            total += weight(cx, operation);
+            total += weight(state, operation);
             total > most
         })
     }
@@ -139,7 +141,8 @@ impl LargeCommits {
     /// requester waits until that ends.
     pub(super) fn begin(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         requester: Requester,
         transaction: Transaction,
         prepares: Option<Xid>,
@@ -147,11 +150,11 @@ impl LargeCommits {
     ) {
         // A part stores its messages once more.
         let copies = 1 + super::COPIES_AT_COMMIT;
-        if let Some(refusal) = early_refusal(router, &transaction, copies, turn) {
+        if let Some(refusal) = early_refusal(&router.cx.state, flow, &transaction, copies, turn) {
             undo_operations(router, Some(requester.from), transaction.operations, turn);
-            return requester.answer(&mut router.cx, Some(refusal), turn);
+            return requester.answer(router.cx, Some(refusal), turn);
         }
-        let cx = &mut router.cx;
+        let cx = &mut *router.cx;
         if !cx.state.large.is_unused() {
             for operation in &transaction.operations {
                 if let Operation::Send(send) = operation {
@@ -192,7 +195,7 @@ impl LargeCommits {
     /// Takes over the commits whose parts recovery or a merge has found. Without `discards`, it leaves those that lack
     /// their last part, which may still arrive.
     pub(crate) fn resume(&mut self, cx: &mut Context, discards: bool) {
-        for (id, stored) in cx.state.prepared.commit_parts() {
+        for (id, stored) in cx.state.prepared().commit_parts() {
             let applies = stored.decision == Decision::Committed;
             let is_known = self.commits.iter().any(|commit| commit.id == id);
             if !is_known && (applies || discards && stored.decision == Decision::None) {
@@ -207,9 +210,9 @@ impl LargeCommits {
     }
 
     /// Takes one step of one commit.
-    pub(super) fn step(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(super) fn step(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         if std::mem::take(&mut self.must_join) {
-            join_all(&mut router.cx, turn);
+            join_all(router.cx, turn);
         }
         let mut commits = self.commits.iter();
         let ready = commits.position(|it| router.cx.gate.is_open(it.awaited));
@@ -230,7 +233,7 @@ impl LargeCommits {
         let is_prepared = matches!(commit.phase, Phase::Prepared);
         self.must_join |= is_prepared && self.is_disabled;
         if is_prepared || commit.parts.is_empty() {
-            return commit.finish(&mut router.cx, turn);
+            return commit.finish(router.cx, turn);
         }
         commit.awaited = turn.storage.appended();
         self.commits.push_back(commit);
@@ -278,7 +281,7 @@ impl Requester {
     /// Why the sends among the operations have no target, if one has none.
     fn target_refusal(
         self,
-        router: &mut Router,
+        router: &mut Router<'_>,
         operations: &[Operation],
         turn: &mut Turn<'_>,
     ) -> Option<Refusal> {
@@ -304,7 +307,7 @@ impl LargeCommit {
     }
 
     /// Checks and stores the next part, or starts to roll back.
-    fn store_part(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    fn store_part(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         let (
             Phase::Storing {
                 operations,
@@ -316,14 +319,14 @@ impl LargeCommit {
         else {
             unreachable!("only a client's commit stores parts");
         };
-        let mut part = take_part(&mut router.cx, operations);
-        let refusal = duplicate_refusal(router, &part, duplicate_ids)
+        let mut part = take_part(&mut router.cx.state, operations);
+        let refusal = duplicate_refusal(&router.cx.state, &part, duplicate_ids)
             .or_else(|| requester.target_refusal(router, &part, turn));
         if refusal.is_some() {
             part.extend(std::mem::take(operations));
-            release_bodies(&mut router.cx, &part);
+            release_bodies(&mut router.cx.state, &part);
             undo_operations(router, Some(requester.from), part, turn);
-            return self.begin_discarding(&mut router.cx, refusal);
+            return self.begin_discarding(router.cx, refusal);
         }
         let name = CommitPart {
             commit: self.id,
@@ -333,16 +336,16 @@ impl LargeCommit {
                 false => PartKind::Inner,
             },
         };
-        release_bodies(&mut router.cx, &part);
+        release_bodies(&mut router.cx.state, &part);
         let branch = BranchName::Part(name);
-        let stored = write_prepared(&mut router.cx, requester.from, branch, part, turn);
+        let stored = write_prepared(router.cx, requester.from, branch, part, turn);
         self.parts.push_back(stored);
         if !operations.is_empty() {
             return;
         }
         self.phase = match preparing {
             Some(Preparing { xid, .. }) => {
-                write_link(&mut router.cx, requester.from, name, xid, turn);
+                write_link(router.cx, requester.from, name, xid, turn);
                 Phase::Prepared
             }
             None => Phase::Applying,
@@ -354,7 +357,7 @@ impl LargeCommit {
         let parts = self
             .parts
             .iter()
-            .filter_map(|id| cx.state.prepared.get(*id));
+            .filter_map(|id| cx.state.prepared().get(*id));
         let mut queues = BTreeSet::new();
         queues.extend(parts.flat_map(|(_, part)| part.settled_queues()));
         self.suspended = Vec::from_iter(queues);
@@ -380,7 +383,7 @@ impl LargeCommit {
     }
 
     /// Applies or discards the first part.
-    fn end_part(&mut self, router: &mut Router, applies: bool, turn: &mut Turn<'_>) {
+    fn end_part(&mut self, router: &mut Router<'_>, applies: bool, turn: &mut Turn<'_>) {
         let from = self.requester.and_then(Requester::owner);
         // A connection that was closed meanwhile has no position for the messages to wait for.
         let from = from.filter(|from| router.cx.clients.contains_key(*from));
@@ -391,8 +394,8 @@ impl LargeCommit {
 }
 
 /// Removes one portion of operations from the front, splitting a long settlement.
-fn take_part(cx: &mut Context, operations: &mut VecDeque<Operation>) -> Vec<Operation> {
-    let (mut part, mut left) = (Vec::new(), cx.state.work.portion());
+fn take_part(state: &mut State, operations: &mut VecDeque<Operation>) -> Vec<Operation> {
+    let (mut part, mut left) = (Vec::new(), state.work.portion());
     while left > 0
         && let Some(mut operation) = operations.pop_front()
     {
@@ -403,7 +406,7 @@ fn take_part(cx: &mut Context, operations: &mut VecDeque<Operation>) -> Vec<Oper
         } = &mut operation
             && messages.len() > left
         {
-            let portion = cx.state.work.portion();
+            let portion = state.work.portion();
             for rest in messages[left..].chunks(portion).rev() {
                 operations.push_front(Operation::Settle {
                     queue: *queue,
@@ -413,19 +416,19 @@ fn take_part(cx: &mut Context, operations: &mut VecDeque<Operation>) -> Vec<Oper
             }
             messages.truncate(left);
         }
-        left = left.saturating_sub(weight(cx, &operation));
+        left = left.saturating_sub(weight(state, &operation));
         part.push(operation);
     }
     part
 }
 
 /// The work of committing an operation, in messages: a send counts for each queue that it may reach, and for its size.
-fn weight(cx: &mut Context, operation: &Operation) -> usize {
+fn weight(state: &mut State, operation: &Operation) -> usize {
     const BYTES: u64 = 4_096;
     match operation {
         Operation::Settle { messages, .. } => messages.len(),
         Operation::Send(send) => {
-            let addresses = &mut cx.state.addresses;
+            let addresses = &mut state.addresses;
             let address = addresses.id(&send.message.address);
             let queues = address.map_or(1, |id| addresses.reach(id).len().max(1));
             queues + usize::try_from(send.message.size() / BYTES).unwrap_or(0)

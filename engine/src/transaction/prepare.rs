@@ -14,9 +14,11 @@ use super::Transactions;
 use super::conclude::{prepared_id, targets_of_branch};
 use super::end::{commit_refusal, undo_operations};
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::queue::Entry;
 use crate::routing::Router;
 use crate::session::transaction::{Operation, Transaction};
+use crate::state::State;
 use crate::state::commit_part::BranchName;
 use crate::storage::record::{MessageRecord, PreparedSendRecord, Record, Route};
 use crate::turn::{Turn, Unit};
@@ -71,7 +73,8 @@ impl Transactions {
     /// Makes a branch durable without applying it. After [`XaError::RolledBack`], the branch no longer exists.
     pub(super) fn prepare_branch(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
@@ -79,11 +82,12 @@ impl Transactions {
     ) -> Result<Prepared, XaError> {
         // Another session may have prepared or ended the branch, and that may not be durable yet.
         router.cx.wait_for_everything(from, turn);
-        self.check_idle(&router.cx, from, session, xid)?;
-        let Some(transaction) = self.take_branch(&mut router.cx, xid, XaError::Protocol) else {
-            return prepared_id(&router.cx, xid).map(|_| Prepared::Ready);
+        self.check_idle(router.cx, from, session, xid)?;
+        let Some(transaction) = self.take_branch(router.cx, xid, XaError::Protocol) else {
+            return prepared_id(&router.cx.state, xid).map(|_| Prepared::Ready);
         };
-        if !self.can_hold(&router.cx, &transaction) || !can_commit(router, &transaction, turn) {
+        if !self.can_hold(router.cx, &transaction) || !can_commit(router, flow, &transaction, turn)
+        {
             undo_operations(router, Some(from), transaction.operations, turn);
             return Err(XaError::RolledBack);
         }
@@ -91,22 +95,27 @@ impl Transactions {
             return Ok(Prepared::ReadOnly);
         }
         let name = BranchName::Client(xid);
-        write_prepared(&mut router.cx, from, name, transaction.operations, turn);
+        write_prepared(router.cx, from, name, transaction.operations, turn);
         Ok(Prepared::Ready)
     }
 
     /// Whether the messages of one more prepared branch stay within the limit.
     pub(super) fn can_hold(&self, cx: &Context, transaction: &Transaction) -> bool {
-        let held = cx.state.prepared.memory().bytes + self.large_commits.preparing_bytes();
+        let held = cx.state.prepared().memory().bytes + self.large_commits.preparing_bytes();
         held + transaction.bytes <= cx.settings.limits.prepared_bytes
     }
 }
 
 /// Whether a commit of the branch would succeed now.
-fn can_commit(router: &mut Router, transaction: &Transaction, turn: &mut Turn<'_>) -> bool {
+fn can_commit(
+    router: &mut Router<'_>,
+    flow: &FlowControl,
+    transaction: &Transaction,
+    turn: &mut Turn<'_>,
+) -> bool {
     // The prepare itself writes the messages once.
     let copies = 1 + super::COPIES_AT_COMMIT;
-    commit_refusal(router, transaction, copies, turn).is_none()
+    commit_refusal(&router.cx.state, flow, transaction, copies, turn).is_none()
         && targets_of_branch(router, &transaction.operations, turn).is_some()
 }
 
@@ -132,7 +141,7 @@ pub(super) fn write_prepared(
                 outcome: Outcome::Accepted,
             } => {
                 for message in messages {
-                    prepare_acknowledgement(cx, queue, message, &mut preparation);
+                    prepare_acknowledgement(&cx.state, queue, message, &mut preparation);
                 }
             }
             settle => preparation.volatile.push(settle),
@@ -149,7 +158,7 @@ pub(super) fn write_prepared(
     unit.push(name.record(id, turn.now.wall, acknowledged));
     let sync = cx.settings.sync_transactional;
     cx.commit(Some(from), &unit, sync, turn);
-    cx.state.prepared.add_volatile(id, volatile);
+    cx.state.keep_volatile_operations(id, volatile);
     for (queue, message, origin) in moved {
         reserve_unpaged(cx, queue, message, origin);
     }
@@ -158,17 +167,17 @@ pub(super) fn write_prepared(
 
 /// Adds an acknowledgement to the branch. It survives a restart only if the message is durable.
 fn prepare_acknowledgement(
-    cx: &Context,
+    state: &State,
     queue_id: QueueId,
     message: MessageId,
     preparation: &mut Preparation,
 ) {
-    let queue = cx.state.queues.get(queue_id);
+    let queue = state.queues.get(queue_id);
     let Some((queue, entry)) = queue.and_then(|queue| Some((queue, queue.entry(message)?))) else {
         return;
     };
     let place = entry.paged;
-    let page = place.and_then(|place| cx.state.pages.get(place.page));
+    let page = place.and_then(|place| state.pages.get(place.page));
     let logs = match place {
         None => queue.logs(&entry.message),
         Some(at) => queue.logs_page(at.page) && page.is_some_and(|page| page.is_durable(at.index)),
@@ -188,7 +197,7 @@ fn prepare_acknowledgement(
             place,
             message,
         });
-        let known = cx.state.message_record(message);
+        let known = state.message_record(message);
         preparation.unpage(queue_id, entry, known);
     }
 }
@@ -200,9 +209,6 @@ fn reserve_unpaged(cx: &mut Context, id: QueueId, message: MessageId, origin: Co
         return;
     };
     queue.reserve(message);
-    // It was already counted on arrival.
-    queue.counters.added -= 1;
-    if let Some(entry) = queue.entry_mut(message) {
-        entry.origin = origin;
-    }
+    queue.uncount_added();
+    queue.set_origin(message, origin);
 }

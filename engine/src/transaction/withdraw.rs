@@ -39,7 +39,7 @@ pub(crate) fn withdraw_deliveries(
         };
         let mut give_back = |message: MessageId| {
             let (key, delivery) = wanted.remove(&(*queue, message))?;
-            let consumer = cx.state.queues.get_mut(*queue)?.consumers.get_mut(&key)?;
+            let consumer = cx.state.queues.get_mut(*queue)?.consumer_mut(key)?;
             consumer.unsettled.restore(delivery, message);
             let counted = u64::from(*outcome == Outcome::Accepted);
             consumer.acknowledged = consumer.acknowledged.saturating_sub(counted);

@@ -9,6 +9,7 @@ use super::Transactions;
 use super::conclude::{forget_branch, prepared_id};
 use super::large_commit::Requester;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::storage::record::Record;
 use crate::turn::Turn;
@@ -29,9 +30,9 @@ impl Transactions {
     /// Handles an XA command and replies to it.
     pub(crate) fn xa(
         &mut self,
-        router: &mut Router,
-        from: ConnectionId,
-        session: SessionId,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        (from, session): (ConnectionId, SessionId),
         command: XaCommand,
         ticket: Ticket,
         turn: &mut Turn<'_>,
@@ -54,14 +55,14 @@ impl Transactions {
         if let XaCommand::Prepare(xid) = &request.command
             && router.cx.acts_as_member(from, session)
         {
-            self.store_acknowledged(router, from, xid, turn);
+            self.store_acknowledged(router.cx, from, xid, turn);
         }
-        if self.begin_storing(router, &request, turn)
-            || self.begin_ending(&mut router.cx, &request, turn)
+        if self.begin_storing(router, flow, &request, turn)
+            || self.begin_ending(router.cx, &request, turn)
         {
             return;
         }
-        let result = self.try_xa(router, from, session, request.command, turn);
+        let result = self.try_xa(router, flow, from, session, request.command, turn);
         match result {
             Ok(Some(answer)) => {
                 let event = Event::Answer(ticket, Box::new(answer));
@@ -73,11 +74,23 @@ impl Transactions {
     }
 
     /// Takes one step of a large commit, and handles the commands that have waited for it.
-    pub(crate) fn continue_large_commit(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+    pub(crate) fn continue_large_commit(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        turn: &mut Turn<'_>,
+    ) {
         self.large_commits.step(router, turn);
         for it in std::mem::take(&mut self.postponed) {
             if router.cx.clients.contains_key(it.from) {
-                self.xa(router, it.from, it.session, it.command, it.ticket, turn);
+                self.xa(
+                    router,
+                    flow,
+                    (it.from, it.session),
+                    it.command,
+                    it.ticket,
+                    turn,
+                );
             }
             router.cx.end_job(Some(it.from), turn);
         }
@@ -86,7 +99,8 @@ impl Transactions {
     /// Starts a job if the request prepares a branch that is too large for one turn, or commits one in one phase.
     fn begin_storing(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         request: &Request,
         turn: &mut Turn<'_>,
     ) -> bool {
@@ -98,14 +112,14 @@ impl Transactions {
             } => (xid, false),
             _ => return false,
         };
-        let cx = &mut router.cx;
+        let cx = &mut *router.cx;
         let is_idle = self
             .check_idle(cx, request.from, request.session, xid)
             .is_ok();
         let is_large = is_idle
             && self.branches.transaction(xid).is_some_and(|it| {
                 (!prepares || self.can_hold(cx, it))
-                    && self.large_commits.is_large(cx, &it.operations)
+                    && self.large_commits.is_large(&mut cx.state, &it.operations)
             });
         if is_large
             && let Some(transaction) = self.take_branch(cx, xid, hind_model::xa::XaError::Protocol)
@@ -113,7 +127,7 @@ impl Transactions {
             let requester = Requester::of_branch(request.from, request.ticket);
             let prepares = prepares.then(|| xid.clone());
             self.large_commits
-                .begin(router, requester, transaction, prepares, turn);
+                .begin(router, flow, requester, transaction, prepares, turn);
         }
         is_large
     }
@@ -129,8 +143,8 @@ impl Transactions {
             _ => return false,
         };
         let idle = self.check_idle(cx, request.from, request.session, xid);
-        let id = idle.and_then(|()| prepared_id(cx, xid)).ok();
-        let Some(id) = id.filter(|id| cx.state.prepared.link_of(*id).is_some()) else {
+        let id = idle.and_then(|()| prepared_id(&cx.state, xid)).ok();
+        let Some(id) = id.filter(|id| cx.state.prepared().link_of(*id).is_some()) else {
             return false;
         };
         let requester = Requester::of_branch(request.from, request.ticket);
@@ -142,7 +156,8 @@ impl Transactions {
 
     fn try_xa(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         from: ConnectionId,
         session: SessionId,
         command: XaCommand,
@@ -153,21 +168,22 @@ impl Transactions {
                 self.start_branch(router, from, session, &xid, id, turn)?
             }
             XaCommand::Join(xid, id) => {
-                self.join_branch(&mut router.cx, from, session, xid, id, false)?
+                self.join_branch(router.cx, from, session, xid, id, false)?
             }
             XaCommand::Resume(xid, id) => {
-                self.join_branch(&mut router.cx, from, session, xid, id, true)?
+                self.join_branch(router.cx, from, session, xid, id, true)?
             }
-            XaCommand::Suspend(id) => self.suspend_branch(&mut router.cx, from, id)?,
+            XaCommand::Suspend(id) => self.suspend_branch(router.cx, from, id)?,
             XaCommand::End { xid, failed } => {
-                self.end_branch(&mut router.cx, from, session, &xid, failed)?
+                self.end_branch(router.cx, from, session, &xid, failed)?
             }
             XaCommand::Prepare(xid) => {
-                let prepared = self.prepare_branch(router, from, session, &xid, turn);
+                let prepared = self.prepare_branch(router, flow, from, session, &xid, turn);
                 return prepared.map(Answer::Xa).map(Some).map_err(Refusal::Xa);
             }
             XaCommand::Commit { xid, one_phase } => {
-                let result = self.commit_branch(router, from, session, &xid, one_phase, turn);
+                let result =
+                    self.commit_branch(router, flow, (from, session), &xid, one_phase, turn);
                 result.map_err(Refusal::Xa)?;
             }
             XaCommand::Rollback(xid) => {
@@ -175,11 +191,11 @@ impl Transactions {
                 result.map_err(Refusal::Xa)?;
             }
             XaCommand::Forget(xid) => {
-                forget_branch(&mut router.cx, from, &xid, turn).map_err(Refusal::Xa)?
+                forget_branch(router.cx, from, &xid, turn).map_err(Refusal::Xa)?
             }
             XaCommand::Recover => {
                 router.cx.wait_for_everything(from, turn);
-                let branches = router.cx.state.prepared.of_clients();
+                let branches = router.cx.state.prepared().of_clients();
                 let branches = branches.map(|(record, _)| record.xid.clone());
                 return Ok(Some(Answer::Branches(branches.collect())));
             }

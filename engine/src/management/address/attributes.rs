@@ -30,7 +30,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("isAutoCreated", |of| of.at.record.auto_created.into()),
     get("getBindingNames", binding_names),
     get("getCurrentDuplicateIdCacheSize", |of| {
-        of.cx.state.duplicates.len(&of.at.record.name).into()
+        of.cx.state.duplicates().len(&of.at.record.name).into()
     }),
     get("getId", |of| of.at.record.id.0.into()),
     get("isInternal", |of| of.at.internal.into()),
@@ -65,9 +65,11 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("isRetroactiveResource", |of| {
         is_retroactive(&of.at.record.name).into()
     }),
-    get("getRoles", |of| roles_on(of.cx, &of.at.record.name)),
+    get("getRoles", |of| {
+        roles_on(&of.cx.settings, &of.at.record.name)
+    }),
     get("getRolesAsJSON", |of| {
-        let roles = roles_as_json(of.cx, &of.at.record.name);
+        let roles = roles_as_json(&of.cx.settings, &of.at.record.name);
         roles.to_string().into()
     }),
     get("getRoutedMessageCount", |of| of.at.routed.into()),
@@ -102,13 +104,18 @@ fn local_names(of: Look<'_, Address>) -> impl Iterator<Item = &Arc<str>> {
 
 /// The queues of other nodes. As in Artemis, each name ends with the id of its node.
 fn remote_names(of: Look<'_, Address>) -> impl Iterator<Item = &Arc<str>> {
-    let bindings = bindings_on(&of.router.cluster, &of.at.record.name);
+    let bindings = bindings_on(of.router.cluster, &of.at.record.name);
     bindings.map(|binding| &binding.announced.cluster_name)
 }
 
 fn binding_names(of: Look<'_, Address>) -> Json {
     let queues = local_names(of).chain(remote_names(of));
-    let diverts = of.router.diverts().iter().map(|divert| &divert.deployment);
+    let diverts = of
+        .router
+        .own
+        .diverts
+        .iter()
+        .map(|divert| &divert.deployment);
     let diverts = diverts.filter(|divert| divert.address == of.at.record.name);
     let names = queues.chain(diverts.map(|divert| &divert.name));
     names.collect::<Vec<_>>().into()

@@ -11,6 +11,7 @@ use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ADDRESSES;
+use crate::routing::bindings::check_new_binding;
 use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
@@ -40,7 +41,7 @@ impl Call<'_, '_> {
                 "AMQ229204: Address already exists: {name}"
             )));
         }
-        self.router.check_new_binding(&name)?;
+        check_new_binding(self.router.cx, &name)?;
         let from = Some(self.from);
         self.router
             .ensure_address(from, &name, &routing, false, self.turn);
@@ -85,8 +86,8 @@ impl Call<'_, '_> {
                 "AMQ229205: Address {name} has bindings"
             )));
         }
-        self.router
-            .delete_address_and_queues(self.from, id, self.turn);
+        self.deletions
+            .delete_address_and_queues(&mut self.router, self.from, id, self.turn);
         Ok(Json::Null)
     }
 
@@ -102,7 +103,7 @@ impl Call<'_, '_> {
         let queues = address.into_iter().flat_map(|address| &address.queues);
         let queues = queues.filter_map(|id| state.queues.get(*id));
         let bindings = queues.map(|queue| {
-            let (address, name, temporary) = (&queue.address, queue.name(), queue.temporary);
+            let (address, name, temporary) = (queue.address_name(), queue.name(), queue.is_temporary());
             format!("LocalQueueBinding [address={address}, queue=QueueImpl[name={name}, temp={temporary}]]")
         });
         bindings.collect::<Vec<_>>().join(",")

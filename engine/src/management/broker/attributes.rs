@@ -94,7 +94,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         (1.0 - free as f64 / total as f64).into()
     }),
     get("getDivertNames", |of| {
-        let diverts = of.router.diverts().iter();
+        let diverts = of.router.own.diverts.iter();
         let names = diverts.map(|divert| &divert.deployment.name);
         names.collect::<Vec<_>>().into()
     }),
@@ -161,7 +161,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         of.management.connections.into()
     }),
     get("getTotalConsumerCount", |of| {
-        sum(of, |queue| queue.consumers.len() as u64)
+        sum(of, |queue| queue.consumers().len() as u64)
     }),
     get("getTotalMessageCount", |of| {
         let queues = of.cx.state.queues.by_id();
@@ -169,10 +169,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         counts.sum::<u64>().into()
     }),
     get("getTotalMessagesAcknowledged", |of| {
-        sum(of, |queue| queue.counters.acknowledged)
+        sum(of, |queue| queue.counters().acknowledged)
     }),
     get("getTotalMessagesAdded", |of| {
-        sum(of, |queue| queue.counters.added)
+        sum(of, |queue| queue.counters().added)
     }),
     get("getTotalSessionCount", |of| of.management.sessions.into()),
     get("getTransactionTimeout", |of| {

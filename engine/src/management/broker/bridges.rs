@@ -55,8 +55,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("createBridge", create_from_parameters),
     operation("destroyBridge", |call, (), with| {
         let name = with.name(0)?;
-        call.bridges.undeploy(call.router, &name, call.turn);
-        let cx = &mut call.router.cx;
+        call.bridges.undeploy(&mut call.router, &name, call.turn);
+        let cx = &mut *call.router.cx;
         remove_entry(cx, call.from, (Table::Bridges, &name), call.turn);
         Ok(Json::Null)
     }),
@@ -66,7 +66,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 /// since been removed is logged and left out.
 pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
     let mut all = cx.settings.cluster.bridges.clone();
-    for entry in cx.state.cluster_entries.of(Table::Bridges).after(0) {
+    for entry in cx.state.cluster_entries().of(Table::Bridges).after(0) {
         let name = &*entry.key;
         if all.iter().any(|it| *it.name == *name) {
             continue;
@@ -130,7 +130,7 @@ impl Call<'_, '_> {
         if text.len() > BYTES_MAX {
             return Err(invalid(format!("it is longer than {BYTES_MAX} bytes")));
         }
-        let new = parse(&self.router.cx, json).map_err(invalid)?;
+        let new = parse(self.router.cx, json).map_err(invalid)?;
         let name = &new.name;
         let is_taken = |other: &str| match other.strip_prefix(&**name) {
             Some("") => true,
@@ -150,9 +150,9 @@ impl Call<'_, '_> {
                 format!("Cannot create the bridge {name}: there are {BRIDGES_MAX} already")
             }
             None => {
-                let cx = &mut self.router.cx;
+                let cx = &mut *self.router.cx;
                 store_entry(cx, self.from, (Table::Bridges, name), &text, self.turn)?;
-                self.bridges.deploy(self.router, new, self.turn);
+                self.bridges.deploy(&mut self.router, new, self.turn);
                 return Ok(Json::Null);
             }
         };

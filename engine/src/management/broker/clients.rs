@@ -58,7 +58,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.list_all(session)
     }),
     operation("listConsumersAsJSON", |call, (), with| {
-        let consumers = consumer_rows(&call.router.cx, named(with.text(0)));
+        let consumers = consumer_rows(call.router.cx, named(with.text(0)));
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
     operation("listAllConsumersAsJSON", |call, (), _| {
@@ -82,7 +82,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("closeConsumerConnectionsForAddress", |call, (), with| {
         let address = with.text(0).unwrap_or_default();
         let syntax = call.router.cx.settings.wildcard;
-        let consumers = consumer_rows(&call.router.cx, ALL);
+        let consumers = consumer_rows(call.router.cx, ALL);
         let there = consumers.filter(|it| syntax.matches(address, &it.address));
         let clients: BTreeSet<_> = there.map(|it| it.session.connection.id).collect();
         call.close_connections(|it| clients.contains(&it.id))
@@ -144,7 +144,7 @@ fn producer(of: &ProducerRow) -> Json {
 
 impl Call<'_, '_> {
     fn sessions_on(&self, connection: Option<&str>) -> impl Iterator<Item = SessionRow> {
-        session_rows(&self.router.cx, named(connection))
+        session_rows(self.router.cx, named(connection))
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
@@ -155,9 +155,9 @@ impl Call<'_, '_> {
 
     /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
     fn close_connections(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
-        let rows = connection_rows(&self.router.cx, ALL).filter(which);
+        let rows = connection_rows(self.router.cx, ALL).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
-        let cx = &mut self.router.cx;
+        let cx = &mut *self.router.cx;
         for client in &clients {
             cx.send_event(*client, Event::Stopping, self.turn);
         }
@@ -186,7 +186,7 @@ impl Call<'_, '_> {
     /// `closeConsumerWithID(session, consumer)`.
     fn close_consumer(&mut self, with: Arguments<'_>) -> Outcome {
         let (session, id) = (with.text(0), with.text(1).unwrap_or_default());
-        let mut consumers = consumer_rows(&self.router.cx, ALL);
+        let mut consumers = consumer_rows(self.router.cx, ALL);
         let found = consumers
             .find(|it| Some(it.session.name().as_str()) == session && it.id.to_string() == id);
         let key = found.map(|it| (it.session.connection.id, it.id));

@@ -8,6 +8,8 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation};
 use crate::management::runtime_settings::{remove_entry, store_entry};
+use crate::settings::ClusteredSettings;
+use crate::state::State;
 use crate::storage::record::Table;
 
 const DEFAULT_PORT: u16 = 61616;
@@ -22,15 +24,15 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
                 "Cannot add the connector: expected tcp://HOST:PORT?NAME=VALUE;…, and at most {BYTES_MAX} bytes in name and URL"
             )));
         }
-        let cx = &mut call.router.cx;
+        let cx = &mut *call.router.cx;
         store_entry(cx, call.from, (Table::Connectors, &name), &url, call.turn)?;
         Ok(Json::Null)
     }),
     operation("removeConnector", |call, (), with| {
         let name = with.name(0)?;
-        let cx = &mut call.router.cx;
+        let cx = &mut *call.router.cx;
         let was_added = remove_entry(cx, call.from, (Table::Connectors, &name), call.turn);
-        if !was_added && configured(cx).any(|it| name_of(it) == &*name) {
+        if !was_added && configured(&cx.settings).any(|it| name_of(it) == &*name) {
             return Err(Failure::new(format!(
                 "Cannot remove the connector {name}: it is defined in broker.xml; remove it there"
             )));
@@ -41,9 +43,9 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 
 /// All connectors, each as a list of name, factory class and parameters.
 pub(super) fn all(cx: &Context) -> Vec<Json> {
-    let added = Vec::from_iter(added(cx).map(|it| it.to_json()));
+    let added = Vec::from_iter(added(&cx.state).map(|it| it.to_json()));
     let is_shown = |it: &&Json| added.iter().all(|other| name_of(other) != name_of(it));
-    let mut all: Vec<Json> = configured(cx).filter(is_shown).cloned().collect();
+    let mut all: Vec<Json> = configured(&cx.settings).filter(is_shown).cloned().collect();
     all.extend(added);
     all
 }
@@ -51,11 +53,13 @@ pub(super) fn all(cx: &Context) -> Vec<Json> {
 /// The connector of this name.
 pub(super) fn named(cx: &Context, name: &str) -> Option<Connector> {
     let configured = cx.settings.cluster.connectors.iter().cloned();
-    added(cx).chain(configured).find(|it| it.name == name)
+    added(&cx.state)
+        .chain(configured)
+        .find(|it| it.name == name)
 }
 
-fn added(cx: &Context) -> impl Iterator<Item = Connector> {
-    let entries = cx.state.cluster_entries.of(Table::Connectors).after(0);
+fn added(state: &State) -> impl Iterator<Item = Connector> {
+    let entries = state.cluster_entries().of(Table::Connectors).after(0);
     entries.filter_map(|entry| parse(&entry.key, &entry.value))
 }
 
@@ -73,8 +77,8 @@ pub(super) fn as_json(cx: &Context) -> Json {
     Json::List(objects.collect()).to_string().into()
 }
 
-fn configured(cx: &Context) -> impl Iterator<Item = &Json> {
-    match cx.settings.management.configuration.get("getConnectors") {
+fn configured(settings: &ClusteredSettings) -> impl Iterator<Item = &Json> {
+    match settings.management.configuration.get("getConnectors") {
         Some(Json::List(connectors)) => connectors.iter(),
         _ => [].iter(),
     }

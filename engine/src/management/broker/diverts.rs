@@ -62,11 +62,17 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     operation("destroyDivert", |call, (), with| {
         let name = with.name(0)?;
-        if !call.router.destroy_divert(&name) {
+        if !call.router.own.diverts.destroy(&name) {
             return Err(missing(&name));
         }
         let setting = (SettingKind::Divert, &*name);
-        remove_setting(call.router, call.from, setting, call.turn);
+        remove_setting(
+            &mut call.router,
+            call.deployment,
+            call.from,
+            setting,
+            call.turn,
+        );
         Ok(Json::Null)
     }),
 ];
@@ -105,14 +111,14 @@ pub(super) fn transformer(class: &Json, properties: &Json) -> Json {
 impl Call<'_, '_> {
     /// Creating an identical divert again changes nothing.
     fn create_divert(&mut self, divert: &DivertDeployment) -> Outcome {
-        if let Some(known) = self.router.diverts().named(&divert.name) {
+        if let Some(known) = self.router.own.diverts.named(&divert.name) {
             if known.deployment == *divert {
                 return Ok(Json::Null);
             }
             let why = format!("A different divert named {} already exists", divert.name);
             return Err(Failure::new(why));
         }
-        self.router.create_divert(divert.clone())?;
+        self.router.own.diverts.create(divert.clone())?;
         self.store_divert(divert)
     }
 
@@ -120,14 +126,14 @@ impl Call<'_, '_> {
     fn update_divert(&mut self, changes: &[(String, Json)]) -> Outcome {
         let name = changes.iter().find(|(name, _)| name == "name");
         let name = name.and_then(|(_, name)| name.as_text()).unwrap_or("null");
-        let known = self.router.diverts().named(name);
+        let known = self.router.own.diverts.named(name);
         let missing = || Failure::new(format!("AMQ229231: Divert Does Not Exist: {name}"));
         let mut divert = known.ok_or_else(missing)?.deployment.clone();
         for (name, value) in changes.iter().filter(|(_, value)| *value != Json::Null) {
             set(&mut divert, name, value).ok_or_else(|| invalid_member(name, value))?;
         }
-        self.router.create_divert(divert.clone())?;
-        let stored = self.router.cx.state.made.named(SettingKind::Divert, name);
+        self.router.own.diverts.create(divert.clone())?;
+        let stored = self.router.cx.state.made().named(SettingKind::Divert, name);
         match stored.is_some() {
             true => self.store_divert(&divert),
             false => Ok(Json::Null),
@@ -136,7 +142,14 @@ impl Call<'_, '_> {
 
     fn store_divert(&mut self, divert: &DivertDeployment) -> Outcome {
         let (setting, text) = ((SettingKind::Divert, &*divert.name), to_json(divert));
-        store_setting(self.router, self.from, setting, text.to_string(), self.turn)?;
+        store_setting(
+            &mut self.router,
+            self.deployment,
+            self.from,
+            setting,
+            text.to_string(),
+            self.turn,
+        )?;
         Ok(Json::Null)
     }
 }

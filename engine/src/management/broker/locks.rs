@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use hind_model::json::Json;
 
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{LockState, NodeRequest};
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Arguments, Call, Outcome};
+use crate::settings::ClusteredSettings;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listLockCoordinatorsAsJSON", |call, (), _| {
@@ -51,8 +51,13 @@ impl Call<'_, '_> {
 
 impl Management {
     /// Records the state of a lock. Its acceptors follow the lock, even if an operator had stopped them.
-    pub(crate) fn set_lock_state(&mut self, cx: &Context, name: Arc<str>, state: LockState) {
-        let acceptors = cx.settings.management.acceptors.iter();
+    pub(crate) fn set_lock_state(
+        &mut self,
+        settings: &ClusteredSettings,
+        name: Arc<str>,
+        state: LockState,
+    ) {
+        let acceptors = settings.management.acceptors.iter();
         for acceptor in acceptors.filter(|it| it.lock.as_ref() == Some(&name)) {
             self.stopped_acceptors.remove(&acceptor.name);
         }

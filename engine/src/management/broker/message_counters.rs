@@ -61,7 +61,7 @@ impl Call<'_, '_> {
         let state = &mut self.router.cx.state;
         state.work.spend_each(state.queues.count() / 4);
         for queue in state.queues.by_id_mut() {
-            if let Some(counter) = &mut queue.message_counter {
+            if let Some(counter) = queue.message_counter_mut() {
                 change(counter, self.turn.now.wall);
             }
         }

@@ -12,7 +12,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     // The session ends as if it had expired. Returns whether it existed.
     operation("deleteMqttSession", |call, (), with| {
-        let (client, cx) = (with.name(0)?, &mut call.router.cx);
+        let (client, cx) = (with.name(0)?, &mut *call.router.cx);
         let Some(session) = cx.state.client_sessions.of_client(&client) else {
             return Ok(false.into());
         };

@@ -9,7 +9,6 @@ use crate::failure::Failure;
 use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
 use crate::management::handler::{Handler, operation};
-use crate::routing::cluster::outbound::begin_list;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listNetworkTopology", |call, (), _| {
@@ -46,7 +45,9 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let name = with.name(0)?;
         let queue = call.router.cx.state.queues.named(&name);
         let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;
-        begin_list(call.router, queue.id(), call.turn);
+        call.router
+            .cluster
+            .begin_list(call.router.cx, call.router.pages, queue.id(), call.turn);
         Ok(Json::Null)
     }),
     // Hind has no broker connections.
@@ -54,7 +55,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     // Page counters are always exact.
     operation("rebuildPageCounters", |_, (), _| Ok(Json::Null)),
     operation("listDivertNames", |call, (), _| {
-        let diverts = call.router.diverts().iter();
+        let diverts = call.router.own.diverts.iter();
         let names = diverts.map(|divert| &divert.deployment.name);
         Ok(names.collect::<Vec<_>>().into())
     }),

@@ -201,22 +201,22 @@ impl<'a> Value<'a> {
 /// A queue as the text that `createQueue` and `updateQueue` return.
 pub(super) fn describe(queue: &Queue) -> String {
     use std::fmt::Write;
-    let options = &queue.options;
-    let (name, address, routing) = (queue.name(), &queue.address, queue.routing());
+    let options = queue.options();
+    let (name, address, routing) = (queue.name(), queue.address_name(), queue.routing());
     let mut text = format!("Queue [name={name}, address={address}, routingType={routing}");
     let mut add = |name: &str, value: &dyn std::fmt::Display| {
         write!(text, ", {name}={value}").expect("a string takes everything");
     };
-    if !queue.record.filter.is_empty() {
-        add("filter", &queue.record.filter);
+    if !queue.record().filter.is_empty() {
+        add("filter", &queue.record().filter);
     }
-    add("durable", &queue.durable);
+    add("durable", &queue.is_durable());
     if let Some(max) = &options.max_consumers {
         add("maxConsumers", max);
     }
     add("purgeOnNoConsumers", &options.purge_on_no_consumers);
     // Under this name Artemis prints whether the queue was auto-created.
-    add("autoCreateAddress", &queue.record.auto_created);
+    add("autoCreateAddress", &queue.record().auto_created);
     add("exclusive", &options.exclusive);
     add("lastValue", &options.last_value);
     let key = options.last_value_key.as_deref().unwrap_or("null");
@@ -229,14 +229,14 @@ pub(super) fn describe(queue: &Queue) -> String {
     let delay = options.delay_before_dispatch;
     let delay = delay.map_or("-1".to_owned(), |delay| delay.as_millis().to_string());
     add("delayBeforeDispatch", &delay);
-    add("autoCreateAddress", &queue.record.auto_created);
+    add("autoCreateAddress", &queue.record().auto_created);
     text.push(']');
     text
 }
 
 /// A queue as a JSON object, in the order of Artemis's `QueueConfiguration`. Two members repeat the request.
 pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Json {
-    let options = &queue.options;
+    let options = queue.options();
     let or_none = |number: Option<u64>| number.map_or(Json::Number(-1), Into::into);
     let millis = |delay: Option<Duration>| {
         or_none(delay.and_then(|delay| u64::try_from(delay.as_millis()).ok()))
@@ -246,11 +246,11 @@ pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Js
     let members = [
         ("id", queue.id().0.into()),
         ("name", queue.name().into()),
-        ("address", (&queue.address).into()),
+        ("address", (queue.address_name()).into()),
         ("routing-type", queue.routing().word().into()),
-        ("filter-string", text(&queue.record.filter)),
-        ("durable", queue.durable.into()),
-        ("user", text(&queue.record.user)),
+        ("filter-string", text(&queue.record().filter)),
+        ("durable", queue.is_durable().into()),
+        ("user", text(&queue.record().user)),
         (
             "max-consumers",
             or_none(options.max_consumers.map(u64::from)),
@@ -298,12 +298,12 @@ pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Js
             },
         ),
         ("ring-size", or_none(options.ring_size)),
-        ("configuration-managed", queue.configured.into()),
-        ("temporary", queue.temporary.into()),
+        ("configuration-managed", queue.is_configured().into()),
+        ("temporary", queue.is_temporary().into()),
         ("auto-create-address", creates_address.into()),
-        ("internal", queue.internal.into()),
+        ("internal", queue.is_internal().into()),
         ("transient", false.into()),
-        ("auto-created", queue.record.auto_created.into()),
+        ("auto-created", queue.record().auto_created.into()),
         ("fqqn", is_fqqn.into()),
     ];
     // Unset members are omitted.

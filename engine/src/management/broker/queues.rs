@@ -17,8 +17,7 @@ use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
-use crate::routing::bindings::NewQueue;
-use crate::routing::cluster::outbound::announce_update;
+use crate::routing::bindings::{NewQueue, check_new_binding};
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
@@ -194,12 +193,12 @@ impl Call<'_, '_> {
             if or_existing {
                 return Ok(queue.id());
             }
-            let (name, address) = (queue.name(), &queue.address);
+            let (name, address) = (queue.name(), queue.address_name());
             return Err(Failure::new(format!(
                 "AMQ229019: Queue {name} already exists on address {address}"
             )));
         }
-        self.router.check_new_binding(&config.name)?;
+        check_new_binding(self.router.cx, &config.name)?;
         let filter = config.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let settings = State::merged_settings_of(&self.router.cx.settings, &config.address());
@@ -238,14 +237,16 @@ impl Call<'_, '_> {
             options: config.options,
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
-        let updated = update_queue(&mut self.router.cx, id, update, self.turn);
-        announce_update(self.router, id, self.turn);
+        let updated = update_queue(self.router.cx, id, update, self.turn);
+        self.router
+            .cluster
+            .announce_update(self.router.cx, self.router.pages, id, self.turn);
         let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
         match (updated, config.routing) {
             (Ok(()), _) => Ok(queue),
             (Err(Refusal::MaxConsumers(_)), _) => Err(Failure::new(format!(
                 "AMQ229210: Can't update queue {name} with maxConsumers: {count}. Current consumers are {}.",
-                queue.consumers.len()
+                queue.consumers().len()
             ))),
             (Err(Refusal::RoutingTypeMismatch(address)), Some(routing)) => {
                 let types = self.routing_types_of(&address);
@@ -275,9 +276,9 @@ impl Call<'_, '_> {
             return Ok(address.record.id);
         }
         if may_create {
-            self.router.check_new_binding(&name)?;
+            check_new_binding(self.router.cx, &name)?;
             let from = Some(self.from);
-            let router = &mut *self.router;
+            let router = &mut self.router;
             return Ok(router.ensure_address(from, &name, &[routing], true, self.turn));
         }
         if existing.is_none() {
@@ -296,7 +297,7 @@ impl Call<'_, '_> {
         let queue = queues.named(&name);
         let queue = queue.or_else(|| queues.named(split_fqqn(&name).1?));
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
-        if with.flag(1) != Some(true) && !queue.consumers.is_empty() {
+        if with.flag(1) != Some(true) && !queue.consumers().is_empty() {
             return Err(Refusal::QueueInUse(name).into());
         }
         let (id, address) = (queue.id(), queue.address_id());

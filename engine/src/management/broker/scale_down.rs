@@ -42,7 +42,7 @@ fn scale_down(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
 
 /// The ids of an address that does not exist are ignored. So are those of Artemis's bridges, which it garbles as text.
 fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
-    let (cx, cache) = (&mut call.router.cx, with.name(0)?);
+    let (cx, cache) = (&mut *call.router.cx, with.name(0)?);
     if !cx.acts_as_member(call.from, call.session) {
         return Err(Failure::new(
             "Only the cluster user may call updateDuplicateIdCache",
@@ -51,7 +51,7 @@ fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) ->
     let Json::List(ids) = with.get(1) else {
         return Ok(Json::Null);
     };
-    let caches = &cx.state.duplicates;
+    let caches = cx.state.duplicates();
     let has_cache = match is_bridge_cache(&cache) {
         true => caches.len(&cache) > 0 || caches.least_recent(owner_prefix(&cache)).0 < CACHES_MAX,
         false => cx.state.addresses.id(&cache).is_some(),
@@ -59,7 +59,7 @@ fn update_duplicate_ids(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) ->
     let is_stored = is_bridge_cache(&cache) || cx.settings.persist_id_cache;
     cx.state.work.spend_each(ids.len());
     for id in ids.iter().filter(|_| has_cache).filter_map(id_of) {
-        if cx.state.duplicates.contains(&cache, &id) {
+        if cx.state.duplicates().contains(&cache, &id) {
             continue;
         }
         let record = Record::DuplicateId(DuplicateIdRecord {

@@ -4,12 +4,11 @@
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 use hind_model::json::Json;
 
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting};
-use crate::settings::{address_json, security_json};
+use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::storage::record::SettingKind;
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
@@ -105,7 +104,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.set_address_from_parameters(with)
     }),
     operation("removeAddressSettings", |call, (), with| {
-        let configured = &call.router.cx.state.configured.address_settings;
+        let configured = &call.router.cx.state.configured().address_settings;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Address, with, is_configured)
     }),
@@ -116,15 +115,18 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         call.set_permissions_from_lists(with)
     }),
     operation("removeSecuritySettings", |call, (), with| {
-        let configured = &call.router.cx.state.configured.security;
+        let configured = &call.router.cx.state.configured().security;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Security, with, is_configured)
     }),
     operation("getRoles", |call, (), with| {
-        Ok(roles_on(&call.router.cx, with.text(0).unwrap_or_default()))
+        Ok(roles_on(
+            &call.router.cx.settings,
+            with.text(0).unwrap_or_default(),
+        ))
     }),
     operation("getRolesAsJSON", |call, (), with| {
-        let roles = roles_as_json(&call.router.cx, with.text(0).unwrap_or_default());
+        let roles = roles_as_json(&call.router.cx.settings, with.text(0).unwrap_or_default());
         Ok(roles.to_string().into())
     }),
     operation("clearAuthorizationCache", |call, (), _| {
@@ -153,7 +155,14 @@ impl Call<'_, '_> {
         check(self.router.cx.settings.address_settings.admits(pattern))?;
         let text = address_json::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
-        store_setting(self.router, self.from, setting, text, self.turn)?;
+        store_setting(
+            &mut self.router,
+            self.deployment,
+            self.from,
+            setting,
+            text,
+            self.turn,
+        )?;
         Ok(shown(settings.clone()))
     }
 
@@ -169,14 +178,27 @@ impl Call<'_, '_> {
         security_json::parse(text)?;
         check(self.router.cx.settings.security.admits(&pattern))?;
         let setting = (SettingKind::Security, &*pattern);
-        store_setting(self.router, self.from, setting, text.to_owned(), self.turn)?;
+        store_setting(
+            &mut self.router,
+            self.deployment,
+            self.from,
+            setting,
+            text.to_owned(),
+            self.turn,
+        )?;
         Ok(Json::Null)
     }
 
     /// Removes the run-time settings of a match, so that the configured ones apply again.
     fn unset(&mut self, kind: SettingKind, with: Arguments<'_>, is_configured: bool) -> Outcome {
         let pattern = with.name(0)?;
-        let was_set = remove_setting(self.router, self.from, (kind, &pattern), self.turn);
+        let was_set = remove_setting(
+            &mut self.router,
+            self.deployment,
+            self.from,
+            (kind, &pattern),
+            self.turn,
+        );
         if !was_set && is_configured {
             return Err(Failure::new(format!(
                 "Cannot remove the settings for {pattern}: they are defined in broker.xml; remove them there"
@@ -187,27 +209,31 @@ impl Call<'_, '_> {
 }
 
 /// The roles on an address, each as a list of its name and one boolean per permission.
-pub(in crate::management) fn roles_on(cx: &Context, address: &str) -> Json {
-    let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
-        let may = may.into_iter().map(Json::from);
-        Json::List(std::iter::once(role.into()).chain(may).collect())
-    });
+pub(in crate::management) fn roles_on(settings: &ClusteredSettings, address: &str) -> Json {
+    let roles = permissions_on(settings, address)
+        .into_iter()
+        .map(|(role, may)| {
+            let may = may.into_iter().map(Json::from);
+            Json::List(std::iter::once(role.into()).chain(may).collect())
+        });
     Json::List(roles.collect())
 }
 
 /// As [`roles_on`], with each role as an object.
-pub(in crate::management) fn roles_as_json(cx: &Context, address: &str) -> Json {
-    let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
-        let may = security_json::ORDER.iter().zip(may);
-        let may = may.map(|(permission, may)| (permission.xml(), may.into()));
-        Json::object(std::iter::once(("name", role.into())).chain(may))
-    });
+pub(in crate::management) fn roles_as_json(settings: &ClusteredSettings, address: &str) -> Json {
+    let roles = permissions_on(settings, address)
+        .into_iter()
+        .map(|(role, may)| {
+            let may = security_json::ORDER.iter().zip(may);
+            let may = may.map(|(permission, may)| (permission.xml(), may.into()));
+            Json::object(std::iter::once(("name", role.into())).chain(may))
+        });
     Json::List(roles.collect())
 }
 
-fn permissions_on(cx: &Context, address: &str) -> Vec<(String, [bool; 12])> {
-    let address = cx.settings.lookup_name(address);
-    let permissions = cx.settings.security.most_specific(&address);
+fn permissions_on(settings: &ClusteredSettings, address: &str) -> Vec<(String, [bool; 12])> {
+    let address = settings.lookup_name(address);
+    let permissions = settings.security.most_specific(&address);
     permissions.map_or_else(Vec::new, security_json::roles)
 }
 

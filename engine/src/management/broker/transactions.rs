@@ -117,7 +117,7 @@ fn details_as_html(branch: &Json) -> String {
 impl Call<'_, '_> {
     /// The branches with this heuristic outcome (`None`: in doubt), each with the time at which it was prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
-        let branches = self.router.cx.state.prepared.of_clients();
+        let branches = self.router.cx.state.prepared().of_clients();
         let branches = branches.filter(|(record, _)| record.heuristic == ended);
         branches
             .map(|(record, _)| (record.xid.clone(), record.at))
@@ -133,7 +133,7 @@ impl Call<'_, '_> {
     }
 
     fn details(&self) -> Vec<Json> {
-        let prepared = &self.router.cx.state.prepared;
+        let prepared = self.router.cx.state.prepared();
         let branches = prepared.of_clients();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
         let details = waiting.map(|(record, _)| {
@@ -166,7 +166,7 @@ impl Call<'_, '_> {
             .find(|xid| Some(name(xid).as_str()) == asked);
         let ended = found.map(|xid| {
             self.transactions.end_branch_heuristically(
-                self.router,
+                &mut self.router,
                 Some(self.from),
                 &xid,
                 how,

@@ -9,16 +9,15 @@ use hind_model::selector::Selector;
 use crate::context::Context;
 use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
+use crate::flow_control::FlowControl;
 use crate::management::operation::Outcome;
-use crate::management::relocate::{
-    Subject, change_priority, copy_message, deliver_now, has_undelivered_target, is_duplicate_on,
-    move_message, retry_message,
-};
+use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
 use crate::notice::Notice;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::routing::undelivered::Cause;
+use crate::state::State;
 use crate::turn::Turn;
 
 /// What is done to each selected message.
@@ -110,84 +109,88 @@ impl Change {
             Action::Expire | Action::Copy(_) | Action::Prioritize(_) => false,
         }
     }
+
+    /// Applies the action to one selected message.
+    pub(super) fn apply(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        subject: Subject,
+        is_scheduled: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        if is_scheduled && !self.includes_scheduled() {
+            return;
+        }
+        match subject.apply(router, flow, self.action, self.id().is_some(), turn) {
+            Ok(true) => self.changed += 1,
+            Ok(false) => self.kept += 1,
+            Err(failure) => self.failure = Some(failure),
+        }
+    }
 }
 
-/// Applies the action to one selected message.
-pub(super) fn apply_change(
-    router: &mut Router,
-    change: &mut Change,
-    subject: Subject,
-    is_scheduled: bool,
-    turn: &mut Turn<'_>,
-) {
-    if is_scheduled && !change.includes_scheduled() {
-        return;
-    }
-    match apply_action(router, change.action, change.id().is_some(), subject, turn) {
-        Ok(true) => change.changed += 1,
-        Ok(false) => change.kept += 1,
-        Err(failure) => change.failure = Some(failure),
-    }
-}
-
-/// False if the message stays because no queue takes it.
-fn apply_action(
-    router: &mut Router,
-    action: Action,
-    is_by_id: bool,
-    subject: Subject,
-    turn: &mut Turn<'_>,
-) -> Result<bool, Failure> {
-    let (by, queue, message) = (Some(subject.from), subject.queue, subject.message);
-    match action {
-        Action::Remove if is_by_id => {
-            remove(&mut router.cx, subject, Departure::Acknowledged, turn)
-        }
-        Action::Remove => remove(&mut router.cx, subject, Departure::Killed, turn),
-        Action::Expire => {
-            has_undelivered_target(router, subject, Cause::Expired, turn)?;
-            expire_message(router, queue, message, turn);
-        }
-        Action::DeadLetter => {
-            // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
-            if !has_undelivered_target(router, subject, Cause::Dead, turn)? && !is_by_id {
-                return Ok(false);
+impl Subject {
+    /// False if the message stays because no queue takes it.
+    fn apply(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        action: Action,
+        is_by_id: bool,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Failure> {
+        let (by, queue, message) = (Some(self.from), self.queue, self.message);
+        match action {
+            Action::Remove if is_by_id => self.remove(router.cx, Departure::Acknowledged, turn),
+            Action::Remove => self.remove(router.cx, Departure::Killed, turn),
+            Action::Expire => {
+                self.has_undelivered_target(router, flow, Cause::Expired, turn)?;
+                expire_message(router, queue, message, turn);
             }
-            dead_letter(router, by, queue, message, turn);
-        }
-        Action::Move {
-            to,
-            reject_duplicates: true,
-        } if is_duplicate_on(&router.cx, subject, to) => {
-            if is_by_id {
-                return Err(Failure::new(format!(
-                    "Duplicate message detected - message will not be routed. Message information: messageID={message}"
-                )));
+            Action::DeadLetter => {
+                // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
+                if !self.has_undelivered_target(router, flow, Cause::Dead, turn)? && !is_by_id {
+                    return Ok(false);
+                }
+                dead_letter(router, by, queue, message, turn);
             }
-            remove(&mut router.cx, subject, Departure::Acknowledged, turn);
+            Action::Move {
+                to,
+                reject_duplicates: true,
+            } if is_duplicate_on(&router.cx.state, self, to) => {
+                if is_by_id {
+                    return Err(Failure::new(format!(
+                        "Duplicate message detected - message will not be routed. Message information: messageID={message}"
+                    )));
+                }
+                self.remove(router.cx, Departure::Acknowledged, turn);
+            }
+            Action::Move { to, .. } => return Ok(self.move_to(router, flow, to, turn)?),
+            Action::Copy(to) => return Ok(self.copy_to(router, flow, to, turn)?),
+            Action::Retry => return Ok(self.retry(router, flow, turn)?),
+            Action::Prioritize(priority) => {
+                self.change_priority(router.cx, router.pages, priority, turn)
+            }
+            Action::Deliver => deliver_now(router.cx, queue, message, turn),
         }
-        Action::Move { to, .. } => return Ok(move_message(router, subject, to, turn)?),
-        Action::Copy(to) => return Ok(copy_message(router, subject, to, turn)?),
-        Action::Retry => return Ok(retry_message(router, subject, turn)?),
-        Action::Prioritize(priority) => change_priority(router, subject, priority, turn),
-        Action::Deliver => deliver_now(&mut router.cx, queue, message, turn),
+        Ok(true)
     }
-    Ok(true)
-}
 
-fn remove(cx: &mut Context, subject: Subject, why: Departure, turn: &mut Turn<'_>) {
-    let (by, message) = (Some(subject.from), [subject.message]);
-    remove_messages(cx, by, subject.queue, &message, why, true, turn);
+    fn remove(self, cx: &mut Context, why: Departure, turn: &mut Turn<'_>) {
+        let (by, message) = (Some(self.from), [self.message]);
+        remove_messages(cx, by, self.queue, &message, why, true, turn);
+    }
 }
 
 /// The operation's result. Messages that stayed are reported in the log.
 pub(super) fn end_change(
-    cx: &Context,
+    state: &State,
     queue: QueueId,
     change: Change,
     turn: &mut Turn<'_>,
 ) -> Outcome {
-    if let Some(queue) = cx.state.queues.get(queue).filter(|_| change.kept > 0) {
+    if let Some(queue) = state.queues.get(queue).filter(|_| change.kept > 0) {
         turn.notices.push(Notice::MessagesNotMoved {
             queue: queue.name().clone(),
             count: change.kept,

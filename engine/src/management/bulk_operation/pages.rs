@@ -8,8 +8,8 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
-use super::{BulkOperation, PORTION, Step, Task, visit};
-use crate::context::Context;
+use super::{BulkOperation, PORTION, Step, Task};
+use crate::flow_control::FlowControl;
 use crate::management::Management;
 use crate::paging::Depager;
 use crate::paging::depage::next_place;
@@ -17,6 +17,7 @@ use crate::paging::intake::mark_of_absent;
 use crate::paging::paged_message::{deliver_from_page, load_paged, unload_paged};
 use crate::queue::page_cursor::Place;
 use crate::routing::Router;
+use crate::state::State;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
 use crate::turn::Turn;
@@ -28,7 +29,8 @@ impl Management {
     /// Continues the bulk operations that wait for this chunk of a page.
     pub(crate) fn scan_chunk(
         &mut self,
-        router: &mut Router,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
         (page, offset, cut_short): (PageId, u64, bool),
         bytes: &Bytes,
         turn: &mut Turn<'_>,
@@ -37,16 +39,16 @@ impl Management {
         for mut pending in waiting.unwrap_or_default() {
             let bulk = &mut pending.bulk;
             if let Step::Pages(place, _) = bulk.step {
-                let found = decode_chunk(&router.cx, bulk, place, (offset, cut_short), bytes);
-                visit_paged(router, bulk, page, &found, turn);
+                let found = decode_chunk(&router.cx.state, bulk, place, (offset, cut_short), bytes);
+                bulk.visit_paged(router, flow, page, &found, turn);
             }
             self.bulk_operations.push_back(pending);
         }
     }
 
     /// A chunk cannot be read: the bulk operations that wait for it skip the rest of the page's file.
-    pub(crate) fn skip_unreadable_chunk(&mut self, cx: &Context, page: PageId, offset: u64) {
-        let end = cx.state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
+    pub(crate) fn skip_unreadable_chunk(&mut self, state: &State, page: PageId, offset: u64) {
+        let end = state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
         let waiting = self.awaiting_read.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {
             let behind = Place {
@@ -61,54 +63,117 @@ impl Management {
 }
 
 /// Whether a queue has messages in pages, or in memory behind paged ones. A scan of ready and scheduled messages misses both.
-pub(super) fn has_paged_backlog(cx: &Context, id: QueueId) -> bool {
-    let queue = cx.state.queues.get(id);
-    let behind = queue.is_some_and(|queue| !queue.cursor.after.is_empty());
-    behind || next_place(cx, id, Place::default()).is_some()
+pub(super) fn has_paged_backlog(state: &State, id: QueueId) -> bool {
+    let queue = state.queues.get(id);
+    let behind = queue.is_some_and(|queue| !queue.cursor().after.is_empty());
+    behind || next_place(state, id, Place::default()).is_some()
 }
 
-/// Visits the next portion of the paged messages, or returns the page and offset that must be read first.
-pub(super) fn scan_pages(
-    router: &mut Router,
-    depager: &mut Depager,
-    bulk: &mut BulkOperation,
-    (place, at_least): (Place, u64),
-    turn: &mut Turn<'_>,
-) -> Option<(PageId, u64)> {
-    let next = next_place(&router.cx, bulk.queue, place);
-    let found = next.and_then(|place| Some((place, router.cx.state.pages.get(place.page)?)));
-    let Some((place, page)) = found else {
-        bulk.step = Step::AfterPages(MessageId(0));
-        return None;
-    };
-    if place.index < page.in_file {
-        bulk.step = Step::Pages(place, at_least);
-        depager.request_read(&router.cx, place, at_least.max(CHUNK), turn);
-        return Some((place.page, place.offset));
+impl BulkOperation {
+    /// Visits the next portion of the paged messages, or returns the page and offset that must be read first.
+    pub(super) fn scan_pages(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        depager: &mut Depager,
+        (place, at_least): (Place, u64),
+        turn: &mut Turn<'_>,
+    ) -> Option<(PageId, u64)> {
+        let next = next_place(&router.cx.state, self.queue, place);
+        let found = next.and_then(|place| Some((place, router.cx.state.pages.get(place.page)?)));
+        let Some((place, page)) = found else {
+            self.step = Step::AfterPages(MessageId(0));
+            return None;
+        };
+        if place.index < page.in_file {
+            self.step = Step::Pages(place, at_least);
+            depager.request_read(&router.cx.state, place, at_least.max(CHUNK), turn);
+            return Some((place.page, place.offset));
+        }
+        let visible = page.visible();
+        let kept = page.unwritten.iter();
+        let kept = kept.filter(|one| (place.index..visible).contains(&one.index));
+        let kept = kept.take(PORTION);
+        let kept: Vec<_> = kept
+            .map(|one| (one.index, one.record.message.clone()))
+            .collect();
+        let index = kept.last().map_or(visible, |(last, _)| last + 1);
+        self.step = Step::Pages(Place { index, ..place }, 0);
+        self.visit_paged(router, flow, place.page, &kept, turn);
+        None
     }
-    let visible = page.visible();
-    let kept = page.unwritten.iter();
-    let kept = kept.filter(|one| (place.index..visible).contains(&one.index));
-    let kept = kept.take(PORTION);
-    let kept: Vec<_> = kept
-        .map(|one| (one.index, one.record.message.clone()))
-        .collect();
-    let index = kept.last().map_or(visible, |(last, _)| last + 1);
-    bulk.step = Step::Pages(Place { index, ..place }, 0);
-    visit_paged(router, bulk, place.page, &kept, turn);
-    None
+
+    /// Applies the task to messages of a page, whether or not they have been depaged since. Skips those that a consumer holds.
+    fn visit_paged(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        page: PageId,
+        found: &[(u32, Arc<Message>)],
+        turn: &mut Turn<'_>,
+    ) {
+        for (index, message) in found {
+            if self.is_done() || !self.concerns(message) {
+                continue;
+            }
+            let (queue, id, index) = (self.queue, message.id, *index);
+            let place = PagePlace { page, index };
+            let Some(mark) = mark_of_absent(&router.cx.state, queue, place, id) else {
+                // It is in memory by now, or not on this queue.
+                let of = router.cx.state.queues.get(queue);
+                let entry = of.and_then(|queue| queue.entry(id));
+                if entry.is_some_and(|entry| entry.paged.is_some()) {
+                    self.visit(router, flow, id, turn);
+                }
+                continue;
+            };
+            match &mut self.task {
+                Task::List(listing) => {
+                    listing.add(message, mark.count, mark.scheduled > turn.now.wall);
+                }
+                Task::Change(change) if change.delivers() => {
+                    deliver_from_page(router.cx, queue, place, id, turn);
+                }
+                Task::Change(_) => {
+                    if load_paged(&mut router.cx.state, queue, place, message) {
+                        self.visit(router, flow, id, turn);
+                        unload_paged(&mut router.cx.state, queue, id);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Visits the next portion of the messages in memory that wait behind paged ones.
+    pub(super) fn scan_after_pages(
+        &mut self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        after: MessageId,
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = router.cx.state.queues.get(self.queue);
+        let behind = queue.into_iter();
+        let behind = behind.flat_map(|queue| queue.cursor().after.range(MessageId(after.0 + 1)..));
+        let behind = behind.copied().take_while(|id| *id <= self.last);
+        let behind: Vec<MessageId> = behind.take(PORTION).collect();
+        self.step = behind.last().copied().map_or(Step::Done, Step::AfterPages);
+        for id in behind {
+            self.visit(router, flow, id, turn);
+        }
+    }
 }
 
 /// Decodes the messages of a chunk that concern the operation, and advances the operation past the chunk.
 fn decode_chunk(
-    cx: &Context,
+    state: &State,
     bulk: &mut BulkOperation,
     from: Place,
     (offset, cut_short): (u64, bool),
     bytes: &Bytes,
 ) -> Vec<(u32, Arc<Message>)> {
     let mut found = Vec::new();
-    let Some(page) = cx.state.pages.get(from.page) else {
+    let Some(page) = state.pages.get(from.page) else {
         return found;
     };
     let last = cut_short || offset + bytes.len() as u64 >= page.written;
@@ -135,62 +200,4 @@ fn decode_chunk(
     };
     bulk.step = Step::Pages(to, if last { 0 } else { resume.at_least as u64 });
     found
-}
-
-/// Applies the task to messages of a page, whether or not they have been depaged since. Skips those that a consumer holds.
-fn visit_paged(
-    router: &mut Router,
-    bulk: &mut BulkOperation,
-    page: PageId,
-    found: &[(u32, Arc<Message>)],
-    turn: &mut Turn<'_>,
-) {
-    for (index, message) in found {
-        if bulk.is_done() || !bulk.concerns(message) {
-            continue;
-        }
-        let (queue, id, index) = (bulk.queue, message.id, *index);
-        let place = PagePlace { page, index };
-        let Some(mark) = mark_of_absent(&router.cx, queue, place, id) else {
-            // It is in memory by now, or not on this queue.
-            let of = router.cx.state.queues.get(queue);
-            let entry = of.and_then(|queue| queue.entry(id));
-            if entry.is_some_and(|entry| entry.paged.is_some()) {
-                visit(router, bulk, id, turn);
-            }
-            continue;
-        };
-        match &mut bulk.task {
-            Task::List(listing) => {
-                listing.add(message, mark.count, mark.scheduled > turn.now.wall);
-            }
-            Task::Change(change) if change.delivers() => {
-                deliver_from_page(&mut router.cx, queue, place, id, turn);
-            }
-            Task::Change(_) => {
-                if load_paged(&mut router.cx, queue, place, message) {
-                    visit(router, bulk, id, turn);
-                    unload_paged(&mut router.cx, queue, id);
-                }
-            }
-        }
-    }
-}
-
-/// Visits the next portion of the messages in memory that wait behind paged ones.
-pub(super) fn scan_after_pages(
-    router: &mut Router,
-    bulk: &mut BulkOperation,
-    after: MessageId,
-    turn: &mut Turn<'_>,
-) {
-    let queue = router.cx.state.queues.get(bulk.queue);
-    let behind = queue.into_iter();
-    let behind = behind.flat_map(|queue| queue.cursor.after.range(MessageId(after.0 + 1)..));
-    let behind = behind.copied().take_while(|id| *id <= bulk.last);
-    let behind: Vec<MessageId> = behind.take(PORTION).collect();
-    bulk.step = behind.last().copied().map_or(Step::Done, Step::AfterPages);
-    for id in behind {
-        visit(router, bulk, id, turn);
-    }
 }

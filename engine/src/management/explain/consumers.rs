@@ -30,34 +30,34 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
         return;
     }
     forwarding::check_remote_consumers(of, report);
-    if of.queue.consumers.is_empty() {
+    if of.queue.consumers().is_empty() {
         no_consumer(of, report);
     }
     dispatch_delay(of, report);
-    if !of.queue.consumers.is_empty() && !of.queue.is_suspended() {
+    if !of.queue.consumers().is_empty() && !of.queue.is_suspended() {
         ready_messages(of, report);
     }
 }
 
 fn paused(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
-    if queue.record.paused || queue.pauses.queue {
+    if queue.record().paused || queue.pauses().queue {
         let text = "The queue is paused: it accepts messages and delivers none.";
         report.add("paused", text, named("queue resume", queue.name()));
     }
     if of.address.is_paused() {
         let text = format!(
             "Its address {} is paused: no queue there delivers.",
-            queue.address
+            *queue.address_name()
         );
-        let resource = format!("address.{}", queue.address);
+        let resource = format!("address.{}", *queue.address_name());
         report.add("paused", text, manage(&resource, "resume", &[]));
     }
 }
 
 fn no_consumer(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
-    if queue.options.max_consumers == Some(0) {
+    if queue.options().max_consumers == Some(0) {
         let remedy = named("queue update", queue.name()) + " --max-consumers -1";
         report.add(
             "max-consumers",
@@ -69,7 +69,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         return;
     }
     let messages = counted(of.messages, "message");
-    let last = match queue.unused_since {
+    let last = match queue.unused_since() {
         Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
         None => String::new(),
     };
@@ -80,7 +80,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
     );
     report.add("no-consumer", text, remedy);
     let mut others = of.siblings().filter(|it| it.routing() != queue.routing());
-    if let Some(other) = others.find(|it| !it.consumers.is_empty()) {
+    if let Some(other) = others.find(|it| !it.consumers().is_empty()) {
         let text = format!(
             "The queue is {}, and consumers of its address use the {} queue {}.",
             queue.routing(),
@@ -89,7 +89,7 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         );
         let remedy = format!(
             "Let the consumers name this queue as {}::{}, or use the same routing type as the producers.",
-            queue.address,
+            *queue.address_name(),
             queue.name()
         );
         report.add("wrong-routing-type", text, remedy);
@@ -98,12 +98,12 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
 
 fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
-    if !queue.pauses.dispatch_delay || of.messages == 0 {
+    if !queue.pauses().dispatch_delay || of.messages == 0 {
         return;
     }
     let (present, needed) = (
-        queue.consumers.len(),
-        queue.options.consumers_before_dispatch,
+        queue.consumers().len(),
+        queue.options().consumers_before_dispatch,
     );
     if present < needed as usize && needed > 1 {
         let until = match queue.dispatch_delay_end() {
@@ -239,7 +239,7 @@ fn last_progress(consumer: &Consumer) -> u64 {
 
 impl<'a> Subject<'a> {
     pub(super) fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
-        let consumers = self.queue.consumers.iter().take(EXAMINED_MAX);
+        let consumers = self.queue.consumers().iter().take(EXAMINED_MAX);
         consumers.map(|(key, consumer)| (*key, &**consumer))
     }
 
@@ -262,7 +262,7 @@ impl<'a> Subject<'a> {
     fn obstacle(&self, entry: &Entry, budget: &mut usize) -> Option<Obstacle<'a>> {
         let queue = self.queue;
         let takes = |key: ConsumerKey, it: &Consumer| it.takes(&entry.message, entry.origin, key.0);
-        let consumer = |key| Some((key, &**queue.consumers.get(&key)?));
+        let consumer = |key| Some((key, &**queue.consumers().get(&key)?));
         let exclusive = queue.exclusive_consumer().and_then(consumer);
         let group = queue.group_owner(&entry.message).and_then(|(group, key)| {
             let (key, owner) = consumer(key)?;
@@ -276,7 +276,7 @@ impl<'a> Subject<'a> {
             (None, None) => None,
         };
         let mut stuck = None;
-        for (key, consumer) in &queue.consumers {
+        for (key, consumer) in queue.consumers() {
             *budget = budget.checked_sub(1)?;
             if !takes(*key, consumer) {
                 continue;

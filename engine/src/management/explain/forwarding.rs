@@ -96,15 +96,17 @@ fn gone_for_good(of: Subject<'_>) -> String {
 
 /// Reports consumers of the queue's namesakes on other nodes, to which its messages do not move.
 pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) {
-    let (queue, cluster) = (of.queue, &of.router.cluster);
-    if of.messages == 0 || !queue.consumers.is_empty() {
+    let (queue, cluster) = (of.queue, &*of.router.cluster);
+    if of.messages == 0 || !queue.consumers().is_empty() {
         return;
     }
     let routing_name = match queue.routing() {
-        RoutingType::Anycast => &queue.address,
+        RoutingType::Anycast => queue.address_name(),
         RoutingType::Multicast => queue.name(),
     };
-    let namesakes = cluster.bindings.namesakes(&queue.address, routing_name);
+    let namesakes = cluster
+        .bindings
+        .namesakes(queue.address_name(), routing_name);
     let bindings = namesakes.into_iter().flat_map(|it| cluster.bindings.of(it));
     let consumed = bindings
         .take(EXAMINED_MAX)

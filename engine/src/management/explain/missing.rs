@@ -5,19 +5,19 @@ use std::sync::Arc;
 
 use super::EXAMINED_MAX;
 use super::finding::{Report, named, quoted};
-use crate::context::Context;
+use crate::state::State;
 
 /// Longer names are not compared.
 const NAME_MAX: usize = 255;
 
-pub(super) fn report(cx: &Context, asked: &str, report: &mut Report) {
+pub(super) fn report(state: &State, asked: &str, report: &mut Report) {
     let why = |name: &str| {
         let end_of_options = if name.starts_with('-') { "-- " } else { "" };
         format!("hind why {end_of_options}{}", quoted(name))
     };
-    let address = cx.state.addresses.named(asked);
-    let bound = address.and_then(|it| cx.state.queues.get(*it.queues.first()?));
-    let nearest = || nearest(asked, cx.state.queues.names_around(asked, EXAMINED_MAX / 2));
+    let address = state.addresses.named(asked);
+    let bound = address.and_then(|it| state.queues.get(*it.queues.first()?));
+    let nearest = || nearest(asked, state.queues.names_around(asked, EXAMINED_MAX / 2));
     let create = |routing: &str| {
         format!(
             "{} --{routing} --durable --auto-create-address --silent",

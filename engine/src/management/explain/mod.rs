@@ -20,6 +20,7 @@ use super::query::Availability;
 use crate::address::registry::Address;
 use crate::bridge::Bridges;
 use crate::context::Context;
+use crate::flow_control::FlowControl;
 use crate::queue::Queue;
 use crate::routing::Router;
 use crate::transaction::Transactions;
@@ -41,7 +42,8 @@ const RECENT: u64 = 5 * 60_000;
 #[derive(Clone, Copy)]
 struct Subject<'a> {
     cx: &'a Context,
-    router: &'a Router,
+    router: &'a Router<'a>,
+    flow: &'a FlowControl,
     transactions: &'a Transactions,
     bridges: &'a Bridges,
     queue: &'a Queue,
@@ -74,7 +76,7 @@ impl Subject<'_> {
 fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
     let asked = with.name(0)?;
     let user = with.text(1).filter(|user| !user.is_empty());
-    let cx = &call.router.cx;
+    let cx = &*call.router.cx;
     let named = |name| cx.state.queues.named(name);
     let queue = named(&asked).or_else(|| named(split_fqqn(&asked).1?));
     let address = queue.and_then(|queue| cx.state.addresses.get(queue.address_id()));
@@ -82,7 +84,8 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
     if let Some((queue, address)) = queue.zip(address) {
         let subject = Subject {
             cx,
-            router: call.router,
+            router: &call.router,
+            flow: call.flow,
             transactions: call.transactions,
             bridges: call.bridges,
             queue,
@@ -90,19 +93,19 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
             messages: cx.state.message_count(queue.id()),
             wall: call.turn.now.wall,
         };
-        report.counts = Some((subject.messages, queue.consumers.len()));
+        report.counts = Some((subject.messages, queue.consumers().len()));
         consumers::check(subject, &mut report);
         waiting::check(subject, &mut report);
         producers::check(subject, &mut report);
         permissions::check(subject, user, &mut report);
     } else {
-        missing::report(cx, &asked, &mut report);
+        missing::report(&cx.state, &asked, &mut report);
         permissions::check_missing(cx, &asked, user, call.turn.now.wall, &mut report);
     }
     // An upper bound, so that a turn runs few explanations.
     let queues = cx.state.queues.count();
     let examined = (cx.client_count() + queues + queue.map_or(0, Queue::len)).min(EXAMINED_MAX);
-    let consumers = queue.map_or(0, |it| it.consumers.len()).min(EXAMINED_MAX);
+    let consumers = queue.map_or(0, |it| it.consumers().len()).min(EXAMINED_MAX);
     call.router.cx.state.work.spend_each(examined + consumers);
     Ok(report.to_json().to_string().into())
 }

@@ -13,6 +13,7 @@ use super::finding::{Report, duration, excerpt};
 use super::{EXAMINED_MAX, RECENT, Subject};
 use crate::context::Context;
 use crate::session::{Session, permissions_on};
+use crate::settings::ClusteredSettings;
 
 const CAUSE: &str = "permission-denied";
 /// The most recent denials that are reported.
@@ -25,25 +26,29 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
     }
     let concerns = |name: &str| {
         let (address, part) = split_fqqn(name);
-        *address == *queue.address && part.is_none_or(|it| *it == **queue.name())
+        *address == **queue.address_name() && part.is_none_or(|it| *it == **queue.name())
     };
     let denied = recent(cx, concerns, user, of.wall, report);
-    let fqqn = format!("{}{QUALIFIER}{}", queue.address, queue.name()).into();
+    let fqqn = format!("{}{QUALIFIER}{}", *queue.address_name(), queue.name()).into();
     let identity = user.and_then(|user| identity_of(cx, user));
     for (permission, name, is_unused) in [
-        (Permission::Send, &queue.address, queue.counters.added == 0),
-        (Permission::Consume, &fqqn, queue.consumers.is_empty()),
+        (
+            Permission::Send,
+            queue.address_name(),
+            queue.counters().added == 0,
+        ),
+        (Permission::Consume, &fqqn, queue.consumers().is_empty()),
     ] {
-        let (verb, roles) = (permission.xml(), roles(cx, permission, name));
+        let (verb, roles) = (permission.xml(), roles(&cx.settings, permission, name));
         match (user, identity) {
             _ if denied.contains(&permission) => {}
-            (Some(user), Some(identity)) if !allows(cx, identity, permission, name) => {
+            (Some(user), Some(identity)) if !allows(&cx.settings, identity, permission, name) => {
                 let text = format!("The user {} lacks the permission {verb} on {name}.", excerpt(user));
-                report.add(CAUSE, text, grant(cx, permission, name));
+                report.add(CAUSE, text, grant(&cx.settings, permission, name));
             }
             (_, None) if roles.is_empty() && (is_unused || user.is_some()) => {
                 let text = format!("No role has the permission {verb} on {name}.");
-                report.add(CAUSE, text, grant(cx, permission, name));
+                report.add(CAUSE, text, grant(&cx.settings, permission, name));
             }
             (Some(user), None) => report.notes.push(format!(
                 "The roles of {} are unknown, because that user is not connected. To {verb}, one of these is needed: {roles}.",
@@ -82,7 +87,7 @@ fn recent(
         age(it.at) < RECENT
             && concerns(&it.name)
             && user.is_none_or(|user| *user == *it.identity.user)
-            && !allows(cx, &it.identity, it.permission, &it.name)
+            && !allows(&cx.settings, &it.identity, it.permission, &it.name)
     });
     let mut permissions = Vec::new();
     for denial in denials.take(SHOWN) {
@@ -96,7 +101,7 @@ fn recent(
             duration(age(denial.at)),
         );
         let text = format!("{who} was denied the permission {verb} on {name} {ago} ago.");
-        report.add(CAUSE, text, grant(cx, denial.permission, name));
+        report.add(CAUSE, text, grant(&cx.settings, denial.permission, name));
         permissions.push(denial.permission);
     }
     permissions
@@ -113,25 +118,30 @@ fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
     known.find(|it| *it.user == *user)
 }
 
-fn allows(cx: &Context, identity: &Identity, permission: Permission, name: &Arc<str>) -> bool {
+fn allows(
+    settings: &ClusteredSettings,
+    identity: &Identity,
+    permission: Permission,
+    name: &Arc<str>,
+) -> bool {
     let mut session = Session::new(identity.clone(), None);
-    session.authorize(&cx.settings, permission, name).is_ok()
+    session.authorize(settings, permission, name).is_ok()
 }
 
 /// The roles that have a permission, separated by commas.
-fn roles(cx: &Context, permission: Permission, name: &str) -> String {
-    let roles = permissions_on(&cx.settings, name).map(|it| it.roles(permission));
+fn roles(settings: &ClusteredSettings, permission: Permission, name: &str) -> String {
+    let roles = permissions_on(settings, name).map(|it| it.roles(permission));
     let roles = Vec::from_iter(roles.into_iter().flatten().map(String::as_str));
     excerpt(&roles.join(", "))
 }
 
-fn grant(cx: &Context, permission: Permission, name: &str) -> String {
+fn grant(settings: &ClusteredSettings, permission: Permission, name: &str) -> String {
     let setting = format!(
         "grant {} to a role of the user in the security-setting of broker.xml that matches {}",
         permission.xml(),
         split_fqqn(name).0
     );
-    match roles(cx, permission, name).as_str() {
+    match roles(settings, permission, name).as_str() {
         "" => format!("To allow it, {setting}."),
         roles => {
             format!("Give the user one of the roles {roles} with `hind user reset`, or {setting}.")

@@ -18,12 +18,12 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
 
 /// The settings that keep all messages out of the queue.
 fn closed(of: Subject<'_>, report: &mut Report) {
-    let (queue, address) = (of.queue, &of.queue.address);
-    if !queue.options.enabled {
+    let (queue, address) = (of.queue, of.queue.address_name());
+    if !queue.options().enabled {
         let text = "The queue is disabled: no new message is routed to it.";
         report.add("disabled", text, manage(&of.resource(), "enable", &[]));
     }
-    if queue.options.purge_on_no_consumers && queue.has_no_consumers() {
+    if queue.options().purge_on_no_consumers && queue.has_no_consumers() {
         let text =
             "The queue has no consumer, and so discards new messages (purge-on-no-consumers).";
         let remedy = named("queue update", queue.name()) + " --preserve-on-no-consumers";
@@ -34,7 +34,7 @@ fn closed(of: Subject<'_>, report: &mut Report) {
         let remedy = manage(&format!("address.{address}"), "unblock", &[]);
         report.add("address-blocked", text, remedy);
     }
-    let diverts = of.router.diverts().of(address);
+    let diverts = of.router.own.diverts.of(address);
     let mut diverts = diverts.iter().filter(|it| it.deployment.exclusive);
     if let Some(divert) = diverts.find(|it| it.filter.is_none()) {
         let divert = &divert.deployment;
@@ -51,7 +51,7 @@ fn closed(of: Subject<'_>, report: &mut Report) {
 }
 
 fn address_full(of: Subject<'_>, report: &mut Report) {
-    let effect = match admission_of(of.cx, &of.router.pages, of.address) {
+    let effect = match admission_of(of.cx, of.router.pages, of.address) {
         Admission::Accept => return,
         Admission::Block => "Its producers are blocked",
         Admission::Drop => "New messages are dropped",
@@ -76,7 +76,7 @@ fn address_full(of: Subject<'_>, report: &mut Report) {
         Some((setting, max, used)) => (setting, format!(" ({used} of {})", max.unwrap_or(0))),
         None => ("page-limit-bytes or page-limit-messages", String::new()),
     };
-    let address = &of.queue.address;
+    let address = of.queue.address_name();
     let text = format!("The address {address} is full: {setting} is reached{usage}. {effect}.");
     let longest = of
         .siblings()
@@ -97,7 +97,7 @@ fn address_full(of: Subject<'_>, report: &mut Report) {
 }
 
 fn disk_full(of: Subject<'_>, report: &mut Report) {
-    let Some(limit) = of.router.flow.reached_disk_limit() else {
+    let Some(limit) = of.flow.reached_disk_limit() else {
         return;
     };
     let (what, or) = match limit {
@@ -133,7 +133,7 @@ fn unrouted(of: Subject<'_>, report: &mut Report) {
         let text = format!(
             "The queue is {}, and a producer has sent {other} messages to {}, which reached no queue.",
             queue.routing(),
-            queue.address
+            *queue.address_name()
         );
         let remedy = match of.address.has(other) {
             true => format!(
@@ -145,13 +145,13 @@ fn unrouted(of: Subject<'_>, report: &mut Report) {
             false => format!("Let the producer send {} messages.", queue.routing()),
         };
         report.add("wrong-routing-type", text, remedy);
-    } else if queue.filter_broken
-        || last.is_some() && queue.filter.is_some() && queue.counters.added == 0
+    } else if queue.has_broken_filter()
+        || last.is_some() && queue.filter().is_some() && queue.counters().added == 0
     {
         let text = format!(
             "No message for {} has matched the queue's filter: {}",
-            queue.address,
-            excerpt(&queue.record.filter)
+            *queue.address_name(),
+            excerpt(&queue.record().filter)
         );
         let remedy = format!(
             "Correct the producer's properties or the filter. `{}` removes the filter.",

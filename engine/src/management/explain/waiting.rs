@@ -28,7 +28,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
     let scheduled = || of.queue.scheduled_entries().take(EXAMINED_MAX);
     let deliver = || manage(&of.resource(), "deliverScheduledMessages", &["".into()]);
     let due_in = |at: u64| duration(at.saturating_sub(of.wall));
-    let total = counted(of.queue.waiting.all.messages, "message");
+    let total = counted(of.queue.waiting().all.messages, "message");
     let fresh = scheduled().find(|it| it.attempts == 0);
     if let Some(entry) = fresh {
         let due = due_in(entry.scheduled);
@@ -36,7 +36,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
             "The queue holds {total} for later delivery. The next scheduled one is due in {due}."
         );
         report.add("scheduled", text, deliver());
-    } else if let Some(at) = of.queue.cursor.next_due() {
+    } else if let Some(at) = of.queue.cursor().next_due() {
         let text = format!(
             "Paged messages are scheduled. The next is due in {}.",
             due_in(at)
@@ -56,7 +56,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
 
 /// Reports the oldest prepared branch that concerns the queue.
 fn prepared(of: Subject<'_>, report: &mut Report) {
-    let branches = &of.cx.state.prepared;
+    let branches = of.cx.state.prepared();
     let mut budget = EXAMINED_MAX;
     for (record, _) in branches.of_clients().take(EXAMINED_MAX) {
         // A transaction manager commits a branch at once.
@@ -134,6 +134,6 @@ impl Subject<'_> {
 
     fn is_destination(&self, message: &Message) -> bool {
         let (address, queue) = split_fqqn(&message.address);
-        *address == *self.queue.address && queue.is_none_or(|it| *it == **self.queue.name())
+        *address == **self.queue.address_name() && queue.is_none_or(|it| *it == **self.queue.name())
     }
 }

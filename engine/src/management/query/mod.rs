@@ -166,7 +166,7 @@ impl Call<'_, '_> {
             }
             api::Query::Invoke(resource, operation, parameters) => {
                 let found = self.find(&resource, availability)?;
-                permissions.require(&mut self.router.cx, &resource, &operation)?;
+                permissions.require(self.router.cx, &resource, &operation)?;
                 let outcome =
                     self.invoke_if_available(found, &operation, &parameters, availability);
                 if let Some(outcome) = outcome {
@@ -176,7 +176,7 @@ impl Call<'_, '_> {
                     resource: message_name(&resource),
                     ask: Ask::Operation(operation.clone(), parameters.clone()),
                 };
-                audit_call(&self.router.cx, self.from, &request, self.turn);
+                audit_call(self.router.cx, self.from, &request, self.turn);
                 let outcome = self.invoke(found, &operation, &parameters);
                 // The jobs of a suspended broker do not run, and must not pile up.
                 let is_unfinished = self.deferred.is_some() || self.list.is_some();

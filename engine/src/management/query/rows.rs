@@ -51,7 +51,7 @@ impl Call<'_, '_> {
     ) -> Result<Begun, Fault> {
         let columns = self.columns(resource.kind, attributes)?;
         for column in &columns {
-            permissions.require(&mut self.router.cx, resource, &column.getter)?;
+            permissions.require(self.router.cx, resource, &column.getter)?;
         }
         let mut awaited = 0;
         let values = (0..).zip(&columns).map(|(place, column)| {
@@ -83,10 +83,10 @@ impl Call<'_, '_> {
             for (name, found) in chunk {
                 let resource = api::Resource { kind, name };
                 self.router.cx.spend(1);
-                if permissions.allows(&mut self.router.cx, &resource, None) {
+                if permissions.allows(self.router.cx, &resource, None) {
                     let values = (0..).zip(&columns).map(|(place, column)| {
                         let getter = Some(column.getter.as_str());
-                        if !permissions.allows(&mut self.router.cx, &resource, getter) {
+                        if !permissions.allows(self.router.cx, &resource, getter) {
                             return Json::Null;
                         }
                         self.cell(found, column, SessionId(place), &mut awaited, availability)
@@ -153,7 +153,7 @@ impl Call<'_, '_> {
 
     /// The next resources in the order of their names; none at the end.
     fn resources_after(&self, kind: Kind, after: Option<&str>) -> Vec<(Arc<str>, Resource)> {
-        let cx = &self.router.cx;
+        let cx = &*self.router.cx;
         let from = after.map_or(Unbounded, Excluded);
         let mut all: Vec<(Arc<str>, Resource)> = match kind {
             Kind::Queue => {
@@ -175,7 +175,7 @@ impl Call<'_, '_> {
                 named.collect()
             }
             Kind::Divert => {
-                let names = self.router.diverts().iter().map(|it| &it.deployment.name);
+                let names = self.router.own.diverts.iter().map(|it| &it.deployment.name);
                 let named = names
                     .enumerate()
                     .map(|(at, it)| (Arc::clone(it), Resource::Divert(at)));

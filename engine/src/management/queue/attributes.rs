@@ -11,97 +11,101 @@ use crate::routing::retroactive::is_retroactive;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
-    get("getAddress", |of| (&of.at.address).into()),
+    get("getAddress", |of| (of.at.address_name()).into()),
     get("isAutoDelete", |of| {
-        let options = &of.at.options;
+        let options = of.at.options();
         options
             .auto_delete
-            .unwrap_or(of.at.record.auto_created)
+            .unwrap_or(of.at.record().auto_created)
             .into()
     }),
-    get("isConfigurationManaged", |of| of.at.configured.into()),
-    get("getConsumerCount", |of| of.at.consumers.len().into()),
+    get("isConfigurationManaged", |of| of.at.is_configured().into()),
+    get("getConsumerCount", |of| of.at.consumers().len().into()),
     get("getConsumersBeforeDispatch", |of| {
-        of.at.options.consumers_before_dispatch.into()
+        of.at.options().consumers_before_dispatch.into()
     }),
     get("getDeadLetterAddress", |of| {
         settings(of, |settings| settings.dead_letter_address.clone())
     }),
     get("getDelayBeforeDispatch", |of| {
-        or_none(of.at.options.delay_before_dispatch.map(millis))
+        or_none(of.at.options().delay_before_dispatch.map(millis))
     }),
     get("getDeliveringCount", |of| {
-        of.at.delivering.all.messages.into()
+        of.at.delivering().all.messages.into()
     }),
     get("getDeliveringSize", |of| {
-        of.at.delivering.whole_size().into()
+        of.at.delivering().whole_size().into()
     }),
-    get("isDurable", |of| of.at.durable.into()),
+    get("isDurable", |of| of.at.is_durable().into()),
     get("getDurableDeliveringCount", |of| {
-        of.at.delivering.durable.messages.into()
+        of.at.delivering().durable.messages.into()
     }),
     get("getDurableDeliveringSize", |of| {
-        of.at.delivering.durable_whole_size().into()
+        of.at.delivering().durable_whole_size().into()
     }),
-    get("getDurableMessageCount", |of| match of.at.durable {
+    get("getDurableMessageCount", |of| match of.at.is_durable() {
         // All paged messages are counted as durable.
-        true => (of.at.held.durable.messages + in_pages(of)).into(),
+        true => (of.at.held().durable.messages + in_pages(of)).into(),
         false => 0_u64.into(),
     }),
-    get("getDurablePersistentSize", |of| match of.at.durable {
-        true => of.at.held.durable_whole_size().into(),
+    get("getDurablePersistentSize", |of| match of.at.is_durable() {
+        true => of.at.held().durable_whole_size().into(),
         false => 0_u64.into(),
     }),
     get("getDurableScheduledCount", |of| {
-        of.at.waiting.durable.messages.into()
+        of.at.waiting().durable.messages.into()
     }),
     get("getDurableScheduledSize", |of| {
-        of.at.waiting.durable_whole_size().into()
+        of.at.waiting().durable_whole_size().into()
     }),
-    get("isEnabled", |of| of.at.options.enabled.into()),
-    get("isExclusive", |of| of.at.options.exclusive.into()),
+    get("isEnabled", |of| of.at.options().enabled.into()),
+    get("isExclusive", |of| of.at.options().exclusive.into()),
     get("getExpiryAddress", |of| {
         settings(of, |settings| settings.expiry_address.clone())
     }),
-    get("getFilter", |of| or_null(&of.at.record.filter)),
-    get("getGroupBuckets", |of| or_none(of.at.options.group_buckets)),
+    get("getFilter", |of| or_null(&of.at.record().filter)),
+    get("getGroupBuckets", |of| {
+        or_none(of.at.options().group_buckets)
+    }),
     get("getGroupCount", |of| {
         of.at.groups().map_or(0, |groups| groups.len()).into()
     }),
     get("getGroupFirstKey", |of| {
-        of.at.options.group_first_key.as_ref().into()
+        of.at.options().group_first_key.as_ref().into()
     }),
     get("isGroupRebalance", |of| {
-        of.at.options.group_rebalance.into()
+        of.at.options().group_rebalance.into()
     }),
     get("isGroupRebalancePauseDispatch", |of| {
-        of.at.options.group_rebalance_pause_dispatch.into()
+        of.at.options().group_rebalance_pause_dispatch.into()
     }),
     get("getID", |of| of.at.id().0.into()),
-    get("isInternalQueue", |of| of.at.internal.into()),
-    get("isLastValue", |of| of.at.options.last_value.into()),
+    get("isInternalQueue", |of| of.at.is_internal().into()),
+    get("isLastValue", |of| of.at.options().last_value.into()),
     get("getLastValueKey", |of| {
-        of.at.options.last_value_key.as_ref().into()
+        of.at.options().last_value_key.as_ref().into()
     }),
-    get("getMaxConsumers", |of| or_none(of.at.options.max_consumers)),
+    get("getMaxConsumers", |of| {
+        or_none(of.at.options().max_consumers)
+    }),
     get("getMessageCount", |of| {
         of.cx.state.message_count(of.at.id()).into()
     }),
     get("getMessagesAcknowledged", |of| {
-        of.at.counters.acknowledged.into()
+        of.at.counters().acknowledged.into()
     }),
     get("getAcknowledgeAttempts", |of| {
-        of.at.counters.acknowledged.into()
+        of.at.counters().acknowledged.into()
     }),
-    get("getMessagesAdded", |of| of.at.counters.added.into()),
-    get("getMessagesExpired", |of| of.at.counters.expired.into()),
-    get("getMessagesKilled", |of| of.at.counters.killed.into()),
+    get("getMessagesAdded", |of| of.at.counters().added.into()),
+    get("getMessagesExpired", |of| of.at.counters().expired.into()),
+    get("getMessagesKilled", |of| of.at.counters().killed.into()),
     get("getName", |of| of.at.name().into()),
     get("isPaused", |of| of.at.is_paused().into()),
-    get("isPersistedPause", |of| of.at.record.paused.into()),
-    get("getPersistentSize", |of| of.at.held.whole_size().into()),
+    get("isPersistedPause", |of| of.at.record().paused.into()),
+    get("getPersistentSize", |of| of.at.held().whole_size().into()),
     get("getPreparedTransactionMessageCount", |of| {
-        let prepared = &of.cx.state.prepared;
+        let prepared = of.cx.state.prepared();
         let branches = prepared
             .of_clients()
             .flat_map(|(it, _)| prepared.contents(it.id));
@@ -112,19 +116,21 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
             .into()
     }),
     get("isPurgeOnNoConsumers", |of| {
-        of.at.options.purge_on_no_consumers.into()
+        of.at.options().purge_on_no_consumers.into()
     }),
     get("isRetroactiveResource", |of| {
         is_retroactive(of.at.name()).into()
     }),
-    get("getRingSize", |of| or_none(of.at.options.ring_size)),
+    get("getRingSize", |of| or_none(of.at.options().ring_size)),
     get("getRoutingType", |of| of.at.routing().word().into()),
-    get("getScheduledCount", |of| of.at.waiting.all.messages.into()),
-    get("getScheduledSize", |of| of.at.waiting.whole_size().into()),
-    get("isTemporary", |of| {
-        (of.at.temporary || of.at.owner.is_some()).into()
+    get("getScheduledCount", |of| {
+        of.at.waiting().all.messages.into()
     }),
-    get("getUser", |of| or_null(&of.at.record.user)),
+    get("getScheduledSize", |of| of.at.waiting().whole_size().into()),
+    get("isTemporary", |of| {
+        (of.at.is_temporary() || of.at.owner().is_some()).into()
+    }),
+    get("getUser", |of| or_null(&of.at.record().user)),
 ];
 
 const fn get(getter: &'static str, read: fn(Look<'_, Queue>) -> Json) -> Attribute<Queue> {

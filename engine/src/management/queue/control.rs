@@ -12,21 +12,22 @@ use crate::management::filter;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::clients::{ALL, consumer_rows};
-use crate::queue::QueueUpdate;
+use crate::queue::tally::Departure;
+use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::pause::{pause_queue, resume_queue};
 use crate::queue_operation::update::update_queue;
 
 pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     overload("pause", 0, |call, id, _| {
-        pause_queue(&mut call.router.cx, id, false, call.turn);
+        pause_queue(call.router.cx, id, false, call.turn);
         Ok(Json::Null)
     }),
     overload("pause", 1, |call, id, with| {
-        pause_queue(&mut call.router.cx, id, with.truth(0)?, call.turn);
+        pause_queue(call.router.cx, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
     operation("resume", |call, id, _| {
-        resume_queue(&mut call.router.cx, id, call.turn);
+        resume_queue(call.router.cx, id, call.turn);
         Ok(Json::Null)
     }),
     operation("enable", |call, id, _| call.enable(id, true)),
@@ -88,7 +89,7 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("sendMessage", |call, id, with| call.send_to_queue(id, with)),
     operation("listConsumersAsJSON", |call, id, _| {
         let queue = call.queue(id)?;
-        let consumers = consumer_rows(&call.router.cx, ALL);
+        let consumers = consumer_rows(call.router.cx, ALL);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
         let shown = consumers.map(|it| it.to_json()).collect();
         Ok(Json::List(shown).to_string().into())
@@ -96,16 +97,16 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     // Earlier requests have always completed.
     operation("flushExecutor", |_, _, _| Ok(Json::Null)),
     operation("resetMessagesAdded", |call, id, _| {
-        call.reset(id, |counters| counters.added = 0)
+        call.reset(id, Queue::reset_added)
     }),
     operation("resetMessagesAcknowledged", |call, id, _| {
-        call.reset(id, |counters| counters.acknowledged = 0)
+        call.reset(id, |queue| queue.reset_departures(Departure::Acknowledged))
     }),
     operation("resetMessagesExpired", |call, id, _| {
-        call.reset(id, |counters| counters.expired = 0)
+        call.reset(id, |queue| queue.reset_departures(Departure::Expired))
     }),
     operation("resetMessagesKilled", |call, id, _| {
-        call.reset(id, |counters| counters.killed = 0)
+        call.reset(id, |queue| queue.reset_departures(Departure::Killed))
     }),
 ];
 
@@ -124,8 +125,8 @@ fn priority(with: Arguments<'_>) -> Result<u8, Failure> {
 impl Call<'_, '_> {
     /// Removes every message that no consumer holds.
     fn purge(&mut self, id: QueueId) -> Outcome {
-        let router = &mut *self.router;
-        let purged = router.purges.purge_queue(&mut router.cx, id, self.turn);
+        let router = &mut self.router;
+        let purged = self.purges.purge_queue(router.cx, id, self.turn);
         Ok(purged.into())
     }
 
@@ -137,7 +138,7 @@ impl Call<'_, '_> {
             },
             ..QueueUpdate::default()
         };
-        update_queue(&mut self.router.cx, id, update, self.turn)?;
+        update_queue(self.router.cx, id, update, self.turn)?;
         Ok(Json::Null)
     }
 
@@ -170,8 +171,8 @@ impl Call<'_, '_> {
     /// Artemis expires nothing on a queue whose address is its own expiry address.
     fn expires_to_itself(&self, id: QueueId) -> bool {
         self.router.cx.state.queues.get(id).is_some_and(|queue| {
-            let settings = self.router.cx.settings_for(&queue.address);
-            settings.expiry_address.as_deref() == Some(&*queue.address)
+            let settings = self.router.cx.settings_for(queue.address_name());
+            settings.expiry_address.as_deref() == Some(&**queue.address_name())
         })
     }
 
@@ -212,13 +213,13 @@ impl Call<'_, '_> {
 
     fn send_to_queue(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
         let queue = self.queue(id)?;
-        let name = format!("{}::{}", queue.address, queue.name());
+        let name = format!("{}::{}", *queue.address_name(), queue.name());
         self.send_message(&name, with)
     }
 
-    fn reset(&mut self, id: QueueId, reset: fn(&mut crate::queue::Counters)) -> Outcome {
+    fn reset(&mut self, id: QueueId, reset: fn(&mut Queue)) -> Outcome {
         if let Some(queue) = self.router.cx.state.queues.get_mut(id) {
-            reset(&mut queue.counters);
+            reset(queue);
         }
         Ok(Json::Null)
     }

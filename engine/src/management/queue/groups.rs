@@ -13,11 +13,11 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("listGroupsAsJSON", |call, id, _| call.groups(id)),
     operation("resetGroup", |call, id, with| {
         let group = with.name(0)?;
-        reset_group(&mut call.router.cx, id, Some(&group));
+        reset_group(call.router.cx, id, Some(&group));
         Ok(Json::Null)
     }),
     operation("resetAllGroups", |call, id, _| {
-        reset_group(&mut call.router.cx, id, None);
+        reset_group(call.router.cx, id, None);
         Ok(Json::Null)
     }),
 ];
@@ -28,7 +28,7 @@ impl Call<'_, '_> {
         let queue = self.queue(id)?;
         let groups = queue.groups().into_iter().flat_map(|groups| groups.iter());
         let shown = groups.filter_map(|(group, key): (String, ConsumerKey)| {
-            let consumer = queue.consumers.get(&key)?;
+            let consumer = queue.consumers().get(&key)?;
             Some(Json::object([
                 ("groupID", group.into()),
                 ("consumerID", key.1.0.into()),

@@ -56,7 +56,7 @@ impl Call<'_, '_> {
             "delivering" => {
                 let queue = self.queue(id)?;
                 let held = queue
-                    .consumers
+                    .consumers()
                     .values()
                     .flat_map(|consumer| consumer.unsettled.iter());
                 for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {

@@ -44,8 +44,7 @@ impl Call<'_, '_> {
         let wall = self.turn.now.wall;
         let queue = self.router.cx.state.queues.get_mut(id);
         let queue = queue.ok_or_else(|| Failure::new("The queue no longer exists"))?;
-        let new = || Box::new(MessageCounter::new(wall));
-        Ok(queue.message_counter.get_or_insert_with(new))
+        Ok(queue.start_message_counter(wall))
     }
 
     fn list_counter(&mut self, id: QueueId) -> Result<Listing, Failure> {
@@ -67,7 +66,7 @@ impl Call<'_, '_> {
         let shown = Json::object([
             ("destinationName", queue.name().into()),
             ("destinationSubscription", Json::Null),
-            ("destinationDurable", queue.durable.into()),
+            ("destinationDurable", queue.is_durable().into()),
             ("count", totals.count.into()),
             ("countDelta", Json::Number(listing.count_delta)),
             ("messageCount", listing.depth.into()),

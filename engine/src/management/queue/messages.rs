@@ -166,7 +166,7 @@ impl Call<'_, '_> {
 
     fn count_delivering(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
         let queue = self.queue(id)?;
-        if let Some(total) = total(&form, with.text(0), queue.delivering.all.messages) {
+        if let Some(total) = total(&form, with.text(0), queue.delivering().all.messages) {
             return Ok(total);
         }
         let mut listing = self.listing(id, form, with.text(0))?;
@@ -182,7 +182,7 @@ impl Call<'_, '_> {
         let (queue, settings) = self.queue_and_settings(id)?;
         let limit = settings.management_message_attribute_size_limit;
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
-        for ((client, consumer), of) in &queue.consumers {
+        for ((client, consumer), of) in queue.consumers() {
             let mut entries = of.unsettled.iter().filter_map(|id| queue.entry(id));
             let shown = entries.by_ref().take(left);
             let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();

@@ -364,7 +364,7 @@ pub(in crate::management) fn consumer_rows(
             session: session.clone(),
             id,
             queue: queue.name().clone(),
-            address: queue.address.clone(),
+            address: queue.address_name().clone(),
             routing: queue.routing(),
             filter: consumer
                 .selector

@@ -12,6 +12,7 @@ use super::{Column, List, Shown};
 use crate::client_session::ClientSession;
 use crate::context::Context;
 use crate::management::operation::Look;
+use crate::state::State;
 use crate::storage::record::SubscriptionRecord;
 
 /// The topic filters that a row shows.
@@ -28,15 +29,16 @@ pub(in crate::management) const MQTT_SESSIONS: List<ClientSession> = List {
         column("expiryInterval", |of| of.at.expiry.0.into()),
         column("will", |of| of.at.will.is_some().into()),
         column("subscriptionCount", |of| {
-            subscriptions(of.cx, of.at).count().into()
+            subscriptions(&of.cx.state, of.at).count().into()
         }),
         column("topicFilters", |of| {
-            let first = subscriptions(of.cx, of.at).take(FILTERS_MAX);
+            let first = subscriptions(&of.cx.state, of.at).take(FILTERS_MAX);
             Vec::from_iter(first.map(|it| &it.subscription.filter)).into()
         }),
         column("messageCount", |of| {
             let state = &of.cx.state;
-            let queues = subscriptions(of.cx, of.at).filter_map(|it| state.queues.named(&it.queue));
+            let queues =
+                subscriptions(&of.cx.state, of.at).filter_map(|it| state.queues.named(&it.queue));
             queues
                 .map(|queue| state.message_count(queue.id()))
                 .sum::<u64>()
@@ -55,10 +57,10 @@ const fn column(
 }
 
 fn subscriptions<'a>(
-    cx: &'a Context,
+    state: &'a State,
     session: &ClientSession,
 ) -> impl Iterator<Item = &'a SubscriptionRecord> + use<'a> {
-    cx.state.client_sessions.subscriptions_by_filter(session.id)
+    state.client_sessions.subscriptions_by_filter(session.id)
 }
 
 impl Row for ClientSession {
@@ -81,6 +83,6 @@ impl Row for ClientSession {
     }
 
     fn extra_units(&self, cx: &Context) -> u64 {
-        subscriptions(cx, self).count() as u64
+        subscriptions(&cx.state, self).count() as u64
     }
 }

@@ -22,7 +22,7 @@ pub(in crate::management) const QUEUES: List<Queue> = List {
         Column {
             name: "autoCreated",
             shown: Shown::Text,
-            value: |of| of.at.record.auto_created.into(),
+            value: |of| of.at.record().auto_created.into(),
         },
         attribute("user", "getUser"),
         attribute("routingType", "getRoutingType"),
@@ -35,7 +35,7 @@ pub(in crate::management) const QUEUES: List<Queue> = List {
         Column {
             name: "directDeliver",
             shown: Shown::Text,
-            value: |of| (of.at.is_empty() && !of.at.consumers.is_empty()).into(),
+            value: |of| (of.at.is_empty() && !of.at.consumers().is_empty()).into(),
         },
         attribute("exclusive", "isExclusive"),
         attribute("lastValue", "isLastValue"),
@@ -58,7 +58,7 @@ pub(in crate::management) const QUEUES: List<Queue> = List {
             name: "consumerID",
             shown: Shown::Never,
             value: |of| {
-                let consumers = of.at.consumers.keys();
+                let consumers = of.at.consumers().keys();
                 consumers.map(|(_, id)| id.0).collect::<Vec<_>>().into()
             },
         },

@@ -13,13 +13,18 @@ use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use super::forward::Forwards;
-use super::outbound::{is_announced, routing_name};
 use super::remote_address::takes_anycast;
+use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
+use crate::cluster::outbound::{is_announced, routing_name};
 use crate::cluster::registry::{Namesakes, RoutingKey};
+use crate::context::Context;
+use crate::paging::PageStore;
 use crate::queue::{Queue, WithPublisher};
-use crate::routing::choose::takes;
-use crate::routing::{Chosen, Router, Target};
+use crate::routed::Chosen;
+use crate::routing::Target;
+use crate::routing::choose::{has_capacity, takes};
+use crate::state::State;
 
 /// A message that is being routed.
 #[derive(Clone, Copy, Debug)]
@@ -49,87 +54,118 @@ pub(crate) struct Candidates<'a> {
     namesakes: &'a Namesakes,
 }
 
-/// Selects the remote queues for a message, and removes from `chosen` the local queues that they replace.
-pub(in crate::routing) fn balance(
-    router: &mut Router,
-    sent: Sent<'_>,
-    chosen: &mut Chosen,
-) -> Forwards {
-    let mut forwards = Forwards::default();
-    let mut replaced: SmallVec<[QueueId; 4]> = SmallVec::new();
-    let examined = visit_candidates(router, sent, |candidates| {
-        if let Some(Candidate::Remote(binding)) = candidates.pick(router, sent) {
-            forwards.add(binding);
-            replaced.extend(candidates.local().map(Queue::id));
+impl Cluster {
+    /// Selects the remote queues for a message, and removes from `chosen` the local queues that they replace.
+    pub(in crate::routing) fn balance(
+        &self,
+        cx: &mut Context,
+        pages: &PageStore,
+        sent: Sent<'_>,
+        chosen: &mut Chosen,
+    ) -> Forwards {
+        let mut forwards = Forwards::default();
+        let mut replaced: SmallVec<[QueueId; 4]> = SmallVec::new();
+        let examined = self.visit_candidates(cx, pages, sent, |candidates| {
+            if let Some(Candidate::Remote(binding)) = candidates.pick(self, sent) {
+                forwards.add(binding);
+                replaced.extend(candidates.local().map(Queue::id));
+            }
+        });
+        cx.state.work.spend_each(examined);
+        if !replaced.is_empty() {
+            replaced.sort_unstable();
+            chosen.remove(&replaced, &cx.state.queues);
         }
-    });
-    router.cx.state.work.spend_each(examined);
-    if !replaced.is_empty() {
-        replaced.sort_unstable();
-        chosen.remove(&replaced, &router.cx.state.queues);
+        forwards
     }
-    forwards
-}
 
-/// Calls `visit` for each routing name under which a remote queue accepts the message. Returns the number of remote queues
-/// that were examined.
-pub(crate) fn visit_candidates(
-    router: &Router,
-    sent: Sent<'_>,
-    mut visit: impl FnMut(&Candidates<'_>),
-) -> usize {
-    let (state, bindings) = (&router.cx.state, &router.cluster.bindings);
-    let address = state.addresses.get(sent.target.address);
-    let Some(address) = address.map(|it| &it.record.name) else {
-        return 0;
-    };
-    let named = sent.target.queue.and_then(|id| state.queues.get(id));
-    let mut examined = 0;
-    for (key, namesakes) in bindings.reach(address) {
-        examined += namesakes.bindings.len();
-        // A wildcard must not take the messages of the broker's own addresses to other nodes.
-        if key.0 != *address && !is_announced(&router.cx.settings, address)
-            || named.is_some_and(|it| key.0 != it.address || key.1 != *routing_name(it))
-        {
-            continue;
-        }
-        let types = match key.0 == key.1 {
-            true => &[RoutingType::Multicast, RoutingType::Anycast][..],
-            false => &[RoutingType::Multicast],
+    /// Calls `visit` for each routing name under which a remote queue accepts the message. Returns the number of remote queues
+    /// that were examined.
+    pub(crate) fn visit_candidates(
+        &self,
+        cx: &Context,
+        pages: &PageStore,
+        sent: Sent<'_>,
+        mut visit: impl FnMut(&Candidates<'_>),
+    ) -> usize {
+        let (state, bindings) = (&cx.state, &self.bindings);
+        let address = state.addresses.get(sent.target.address);
+        let Some(address) = address.map(|it| &it.record.name) else {
+            return 0;
         };
-        let asked = named.map(Queue::routing).or(sent.routing);
-        for routing in types
-            .iter()
-            .filter(|it| asked.is_none_or(|asked| asked == **it))
-        {
-            let mut candidates = Candidates {
-                queues: SmallVec::new(),
-                key,
-                namesakes,
+        let named = sent.target.queue.and_then(|id| state.queues.get(id));
+        let mut examined = 0;
+        for (key, namesakes) in bindings.reach(address) {
+            examined += namesakes.bindings.len();
+            // A wildcard must not take the messages of the broker's own addresses to other nodes.
+            if key.0 != *address && !is_announced(&cx.settings, address)
+                || named.is_some_and(|it| key.0 != *it.address_name() || key.1 != *routing_name(it))
+            {
+                continue;
+            }
+            let types = match key.0 == key.1 {
+                true => &[RoutingType::Multicast, RoutingType::Anycast][..],
+                false => &[RoutingType::Multicast],
             };
-            if candidates.collect(router, sent, *routing, named) {
-                visit(&candidates);
+            let asked = named.map(Queue::routing).or(sent.routing);
+            for routing in types
+                .iter()
+                .filter(|it| asked.is_none_or(|asked| asked == **it))
+            {
+                let mut candidates = Candidates {
+                    queues: SmallVec::new(),
+                    key,
+                    namesakes,
+                };
+                if candidates.collect(cx, pages, self, sent, *routing, named) {
+                    visit(&candidates);
+                }
             }
         }
+        examined
     }
-    examined
+
+    /// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
+    /// reachable and have consumers.
+    pub(crate) fn redistribution_targets<'a>(
+        &'a self,
+        state: &'a State,
+        queue: &'a Queue,
+    ) -> impl Iterator<Item = &'a RemoteBinding> {
+        let namesakes = self.namesakes_of(queue).into_iter();
+        let bindings = namesakes.flat_map(|it| self.bindings.of(it));
+        bindings.filter(move |binding| {
+            !binding.consumers.is_empty()
+                && self.is_reachable(binding)
+                && self
+                    .member_of(binding)
+                    .is_some_and(|it| it.takes_redistributed())
+                && routing_of(state, binding, Some(queue.routing())) == queue.routing()
+        })
+    }
+
+    fn namesakes_of<'a>(&'a self, queue: &Queue) -> Option<&'a Namesakes> {
+        let name: &Arc<str> = routing_name(queue);
+        self.bindings.namesakes(queue.address_name(), name)
+    }
 }
 
 impl<'a> Candidates<'a> {
     /// Adds the queues of one routing type, or with `named` only those with its name. Returns whether one is remote.
     fn collect(
         &mut self,
-        router: &'a Router,
+        cx: &'a Context,
+        pages: &'a PageStore,
+        cluster: &'a Cluster,
         sent: Sent<'_>,
         routing: RoutingType,
         named: Option<&'a Queue>,
     ) -> bool {
-        let (cx, cluster) = (&router.cx, &router.cluster);
         let publisher = || cx.clients.get(sent.from?)?.client_id();
         let message = sent.message;
         let fields = WithPublisher { message, publisher };
         let remote = cluster.bindings.of(self.namesakes).filter(|binding| {
-            routing_of(router, binding, sent.routing) == routing
+            routing_of(&cx.state, binding, sent.routing) == routing
                 && match routing {
                     RoutingType::Anycast => takes_anycast(cluster, binding),
                     RoutingType::Multicast => cluster.member_of(binding).is_some(),
@@ -153,8 +189,8 @@ impl<'a> Candidates<'a> {
         let all = all.flatten().into_iter().flat_map(|it| &it.queues);
         let local = all.filter_map(|id| queues.get(*id)).chain(only);
         let local = local.filter(|queue| {
-            queue.address == *address
-                && (!sent.overflows || router.has_capacity(queue.address_id()))
+            *queue.address_name() == *address
+                && (!sent.overflows || has_capacity(cx, pages, queue.address_id()))
                 && takes(cx, queue, message, Some(routing), sent.from)
         });
         self.queues.insert_many(0, local.map(Candidate::Local));
@@ -170,12 +206,11 @@ impl<'a> Candidates<'a> {
     }
 
     /// The next queue, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
-    pub fn pick(&self, router: &Router, sent: Sent<'_>) -> Option<Candidate<'a>> {
+    pub fn pick(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<Candidate<'a>> {
         let count = self.queues.len();
         if count == 1 {
             return self.queues.first().copied();
         }
-        let cluster = &router.cluster;
         let balancing = self.queues.iter().find_map(|it| match it {
             Candidate::Remote(binding) => Some(cluster.member_of(binding)?.balancing),
             Candidate::Local(_) => None,
@@ -208,42 +243,18 @@ impl<'a> Candidates<'a> {
 
 fn has_consumer(queue: &Queue, sent: Sent<'_>) -> bool {
     let origin = sent.from.unwrap_or_default();
-    let mut consumers = queue.consumers.iter();
+    let mut consumers = queue.consumers().iter();
     consumers.any(|(key, consumer)| consumer.takes(sent.message, origin, key.0))
 }
 
 /// The routing type of a remote queue. Where Artemis leaves it open, it is taken to be that of the local queue of the same
 /// name, or else that of the message.
-fn routing_of(router: &Router, binding: &RemoteBinding, asked: Option<RoutingType>) -> RoutingType {
+fn routing_of(state: &State, binding: &RemoteBinding, asked: Option<RoutingType>) -> RoutingType {
     let announced = &binding.announced;
     let local = || {
-        let queue = router.cx.state.queues.named(&announced.address)?;
-        (queue.address == announced.address).then(|| queue.routing())
+        let queue = state.queues.named(&announced.address)?;
+        (*queue.address_name() == announced.address).then(|| queue.routing())
     };
     let routing = announced.routing.or_else(local).or(asked);
     routing.unwrap_or(RoutingType::Anycast)
-}
-
-/// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
-/// reachable and have consumers.
-pub(crate) fn redistribution_targets<'a>(
-    router: &'a Router,
-    queue: &'a Queue,
-) -> impl Iterator<Item = &'a RemoteBinding> {
-    let cluster = &router.cluster;
-    let namesakes = namesakes_of(router, queue).into_iter();
-    let bindings = namesakes.flat_map(|it| cluster.bindings.of(it));
-    bindings.filter(move |binding| {
-        !binding.consumers.is_empty()
-            && cluster.is_reachable(binding)
-            && cluster
-                .member_of(binding)
-                .is_some_and(|it| it.takes_redistributed())
-            && routing_of(router, binding, Some(queue.routing())) == queue.routing()
-    })
-}
-
-fn namesakes_of<'a>(router: &'a Router, queue: &Queue) -> Option<&'a Namesakes> {
-    let name: &Arc<str> = routing_name(queue);
-    router.cluster.bindings.namesakes(&queue.address, name)
 }

@@ -5,16 +5,20 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};
-use hind_model::message::properties::{ROUTE_TO, ROUTED_ANYCAST};
-use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
+use hind_model::message::properties::ROUTED_ANYCAST;
+use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 
 use super::balance::Sent;
 use super::members::ensure_queue;
-use crate::cluster::binding::RemoteBinding;
+use crate::cluster::Cluster;
+use crate::cluster::binding::{RemoteBinding, without_routes};
 use crate::cluster::member::MemberId;
+use crate::context::Context;
+use crate::routed::{Chosen, Routed};
+use crate::routing::Router;
 use crate::routing::named::reaches;
-use crate::routing::{Chosen, Routed, Router};
+use crate::settings::ClusteredSettings;
 use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
@@ -54,23 +58,27 @@ impl Forwards {
     }
 }
 
-/// The remote bindings among the ids that a member has named in a message, which then takes a further hop.
-pub(crate) fn named_forwards(router: &Router, message: &Message, named: &[QueueId]) -> Forwards {
-    let mut forwards = Forwards::default();
-    for binding in named
-        .iter()
-        .filter_map(|id| router.cluster.bindings.get(*id))
-    {
-        if reaches(&router.cx, message, &binding.announced.address) {
-            forwards.add(binding);
+impl Cluster {
+    /// The remote bindings among the ids that a member has named in a message, which then takes a further hop.
+    pub(crate) fn named_forwards(
+        &self,
+        settings: &ClusteredSettings,
+        message: &Message,
+        named: &[QueueId],
+    ) -> Forwards {
+        let mut forwards = Forwards::default();
+        for binding in named.iter().filter_map(|id| self.bindings.get(*id)) {
+            if reaches(settings, message, &binding.announced.address) {
+                forwards.add(binding);
+            }
         }
+        forwards
     }
-    forwards
 }
 
 /// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
 pub(crate) fn route_forwards(
-    router: &mut Router,
+    router: &mut Router<'_>,
     Sent { message, from, .. }: Sent<'_>,
     forwards: Forwards,
     scheduled: u64,
@@ -82,17 +90,18 @@ pub(crate) fn route_forwards(
             continue;
         };
         if let Some((from, paged)) = from.zip(copy.paged.first()) {
-            let Router { cx, pages, .. } = router;
-            pages.wait_for_pages(cx, from, paged.address, turn);
+            router
+                .pages
+                .wait_for_pages(router.cx, from, paged.address, turn);
         }
         copies.push(copy);
     }
 }
 
 /// Routes a copy of a message to one remote binding; `None` if the binding or its member is gone. The caller commits its
-/// records, and then calls [`Router::enqueue_routed`].
+/// records, and then calls [`Routed::enqueue`].
 pub(crate) fn route_to_binding(
-    router: &mut Router,
+    router: &mut Router<'_>,
     message: &Message,
     binding: QueueId,
     turn: &mut Turn<'_>,
@@ -103,7 +112,7 @@ pub(crate) fn route_to_binding(
 }
 
 fn route_copy(
-    router: &mut Router,
+    router: &mut Router<'_>,
     message: &Message,
     id: MemberId,
     remote: &RemoteIds,
@@ -128,21 +137,21 @@ fn route_copy(
         properties: properties.finish(),
         ..message.clone()
     };
-    route_to_store_and_forward(router, copy, queue, scheduled, turn)
+    route_to_store_and_forward(router.cx, copy, queue, scheduled, turn)
 }
 
 /// Routes a copy that has its id and its headers.
 pub(super) fn route_to_store_and_forward(
-    router: &mut Router,
+    cx: &mut Context,
     copy: Message,
     queue: QueueId,
     scheduled: u64,
     turn: &mut Turn<'_>,
 ) -> Option<Routed> {
     let mut chosen = Chosen::default();
-    chosen.add(router.cx.state.queues.get(queue)?, &copy);
+    chosen.add(cx.state.queues.get(queue)?, &copy);
     Some(Routed {
-        paged: router.take_paged(&mut chosen, turn),
+        paged: chosen.take_paged(cx, turn),
         message: Arc::new(copy),
         logged: chosen.logged,
         volatile: chosen.volatile,
@@ -150,15 +159,4 @@ pub(super) fn route_to_store_and_forward(
         duplicate: None,
         diverted: Vec::new(),
     })
-}
-
-/// The properties without the queue ids of any member, with capacity for `extra` more bytes.
-pub(crate) fn without_routes(properties: &Properties, extra: usize) -> PropertiesBuilder {
-    let mut kept = PropertiesBuilder::with_capacity(properties.encoded().len() + extra);
-    for (name, value) in properties.iter() {
-        if !name.starts_with(ROUTE_TO) {
-            kept.push(name, value);
-        }
-    }
-    kept
 }

@@ -7,20 +7,18 @@ use hind_model::id::QueueId;
 use hind_model::message::Properties;
 use hind_model::selector::Selector;
 
-use super::client_ids::{SESSION_CREATED, handle_session};
-use super::grouping_handler::{
-    PROPOSAL, PROPOSAL_RESPONSE, UNPROPOSAL, handle_proposal, note_deleted_queue,
-};
-use super::outbound::{is_announced, pass_on, pass_on_path_change};
-use super::redistribute::note_remote_change;
-use super::remote_address::{binding_appeared, binding_vanished};
-use super::stored::store_binding;
+use super::pass_on::{pass_on, pass_on_path_change};
+use super::remote_address::binding_vanished;
+use crate::cluster::Cluster;
 use crate::cluster::binding::{RemoteBinding, RemoteConsumers};
+use crate::cluster::client_ids::SESSION_CREATED;
+use crate::cluster::grouping_handler::{PROPOSAL, PROPOSAL_RESPONSE, UNPROPOSAL};
 use crate::cluster::member::MemberId;
 use crate::cluster::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CLUSTER_NAME, CONSUMER_CLOSED,
     CONSUMER_CREATED, FILTER, RESET, RESET_COMPLETE, TYPE,
 };
+use crate::cluster::outbound::is_announced;
 use crate::notice::Notice;
 use crate::routing::Router;
 use crate::turn::Turn;
@@ -28,7 +26,7 @@ use crate::turn::Turn;
 /// The [work](crate::work) of reading a notification and of adding or removing its binding, which is in three indexes.
 const CHANGE: u64 = 24;
 
-impl Router {
+impl Router<'_> {
     /// Applies a notification from a member of the cluster connection with this index.
     pub(crate) fn remote_notification(
         &mut self,
@@ -58,7 +56,7 @@ impl Router {
 }
 
 fn apply(
-    router: &mut Router,
+    router: &mut Router<'_>,
     member: MemberId,
     kind: &str,
     properties: &Properties,
@@ -69,13 +67,17 @@ fn apply(
     let filter = properties.text(FILTER).unwrap_or_default();
     let known = known.map(|it| it.id);
     if let Some(id) = known {
-        note_remote_change(router, id);
+        router.cluster.note_remote_change(&mut router.cx.state, id);
     }
     match (kind, known) {
         (PROPOSAL | PROPOSAL_RESPONSE | UNPROPOSAL, _) => {
-            handle_proposal(router, member, kind, properties, turn);
+            router
+                .cluster
+                .handle_proposal(router.cx, router.pages, member, kind, properties, turn);
         }
-        (SESSION_CREATED, _) => handle_session(router, member, properties, turn),
+        (SESSION_CREATED, _) => router
+            .cluster
+            .handle_session(router.cx, member, properties, turn),
         (BINDING_ADDED, known) => {
             if let Some(announced) = Announcement::read(properties) {
                 binding_added(router, member, known, announced, turn);
@@ -101,7 +103,7 @@ fn apply(
 
 /// Adds a binding, or confirms or replaces the one that the member has announced under the same cluster name.
 fn binding_added(
-    router: &mut Router,
+    router: &mut Router<'_>,
     member: MemberId,
     known: Option<QueueId>,
     announced: Announcement,
@@ -130,18 +132,22 @@ fn binding_added(
 }
 
 fn add_binding(
-    router: &mut Router,
+    router: &mut Router<'_>,
     member: MemberId,
     announced: Announcement,
     turn: &mut Turn<'_>,
 ) {
     if router.cluster.bindings.weight() >= router.cx.settings.limits.binding_bytes {
         let why = "the queues of other nodes have reached their memory limit".to_owned();
-        return note_ignored(router, member, &announced, why, turn);
+        return router.cluster.note_ignored(member, &announced, why, turn);
     }
     let filter = match Selector::parse(&announced.filter) {
         Ok(filter) => filter,
-        Err(error) => return note_ignored(router, member, &announced, error.to_string(), turn),
+        Err(error) => {
+            return router
+                .cluster
+                .note_ignored(member, &announced, error.to_string(), turn);
+        }
     };
     let id = QueueId(router.cx.new_id(turn));
     let Some(of) = router.cluster.members.get_mut(&member) else {
@@ -160,13 +166,15 @@ fn add_binding(
         consumers: RemoteConsumers::default(),
         generation: of.generation,
     }));
-    store_binding(router, id, false, turn);
+    router.cluster.store_binding(router.cx, id, false, turn);
     pass_on_path_change(router, &name, former, turn);
-    binding_appeared(router, id, turn);
+    router
+        .cluster
+        .binding_appeared(&mut router.own.advisories, id, turn);
 }
 
 /// Moves a binding to its member's current generation, whose list names its consumers anew.
-fn confirm_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+fn confirm_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let Some(binding) = router.cluster.bindings.get_mut(id) else {
         return;
     };
@@ -179,7 +187,7 @@ fn confirm_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
     clear_consumers(router, id, turn);
 }
 
-fn clear_consumers(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
+fn clear_consumers(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let Some(binding) = router.cluster.bindings.get_mut(id) else {
         return;
     };
@@ -189,7 +197,7 @@ fn clear_consumers(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
 }
 
 /// Replaces what is known of a binding, except its distance and its consumers.
-fn update_binding(router: &mut Router, id: QueueId, new: Announcement, turn: &mut Turn<'_>) {
+fn update_binding(router: &mut Router<'_>, id: QueueId, new: Announcement, turn: &mut Turn<'_>) {
     let Some(binding) = router.cluster.bindings.get(id) else {
         return;
     };
@@ -201,7 +209,9 @@ fn update_binding(router: &mut Router, id: QueueId, new: Announcement, turn: &mu
     let filter = match Selector::parse(&announced.filter) {
         Ok(filter) => filter,
         Err(error) => {
-            note_ignored(router, member, &announced, error.to_string(), turn);
+            router
+                .cluster
+                .note_ignored(member, &announced, error.to_string(), turn);
             return remove_binding(router, id, turn);
         }
     };
@@ -212,20 +222,22 @@ fn update_binding(router: &mut Router, id: QueueId, new: Announcement, turn: &mu
     binding.filter = filter;
     let has_moved = former.address != binding.announced.address;
     router.cluster.bindings.insert(binding);
-    store_binding(router, id, false, turn);
+    router.cluster.store_binding(router.cx, id, false, turn);
     if has_moved {
         // Artemis takes only the filter from an update.
         pass_on(router, id, BINDING_REMOVED, None, turn);
         pass_on(router, id, BINDING_ADDED, None, turn);
         binding_vanished(router, &former, turn);
-        binding_appeared(router, id, turn);
+        router
+            .cluster
+            .binding_appeared(&mut router.own.advisories, id, turn);
     } else {
         pass_on(router, id, BINDING_UPDATED, None, turn);
     }
 }
 
-fn remove_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
-    note_remote_change(router, id);
+fn remove_binding(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
+    router.cluster.note_remote_change(&mut router.cx.state, id);
     let bindings = &mut router.cluster.bindings;
     let name = bindings.get(id).map(|it| &it.announced.cluster_name);
     let former = name.and_then(|name| bindings.nearest(name));
@@ -237,51 +249,53 @@ fn remove_binding(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
         member.bindings -= 1;
         member.confirmed -= usize::from(binding.generation == member.generation);
     }
-    store_binding(router, id, false, turn);
+    router.cluster.store_binding(router.cx, id, false, turn);
     pass_on_path_change(router, &binding.announced.cluster_name, former, turn);
     binding_vanished(router, &binding.announced, turn);
     let name = &binding.announced.cluster_name;
     if router.cluster.bindings.nearest(name).is_none() {
-        note_deleted_queue(router, name);
+        router.cluster.note_deleted_queue(name);
     }
 }
 
-fn add_consumer(router: &mut Router, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
+fn add_consumer(router: &mut Router<'_>, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
     if let Some(binding) = router.cluster.bindings.get_mut(id) {
         let selector = binding.consumers.add(selector);
         pass_on(router, id, CONSUMER_CREATED, Some(selector), turn);
     }
 }
 
-fn remove_consumer(router: &mut Router, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
+fn remove_consumer(router: &mut Router<'_>, id: QueueId, selector: &str, turn: &mut Turn<'_>) {
     let binding = router.cluster.bindings.get_mut(id);
     if let Some(selector) = binding.and_then(|it| it.consumers.remove(selector)) {
         pass_on(router, id, CONSUMER_CLOSED, Some(selector), turn);
     }
 }
 
-/// Logs the first binding of a member's list that cannot be used.
-fn note_ignored(
-    router: &mut Router,
-    member: MemberId,
-    announced: &Announcement,
-    why: String,
-    turn: &mut Turn<'_>,
-) {
-    if let Some(member) = router.cluster.members.get_mut(&member)
-        && !std::mem::replace(&mut member.has_ignored, true)
-    {
-        turn.notices.push(Notice::RemoteQueueIgnored {
-            node_id: member.node_id.clone(),
-            queue: Arc::from(announced.queue_name()),
-            why,
-        });
+impl Cluster {
+    /// Logs the first binding of a member's list that cannot be used.
+    fn note_ignored(
+        &mut self,
+        member: MemberId,
+        announced: &Announcement,
+        why: String,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(member) = self.members.get_mut(&member)
+            && !std::mem::replace(&mut member.has_ignored, true)
+        {
+            turn.notices.push(Notice::RemoteQueueIgnored {
+                node_id: member.node_id.clone(),
+                queue: Arc::from(announced.queue_name()),
+                why,
+            });
+        }
     }
 }
 
 /// Continues the review until it or the work budget ends: removes the bindings of members that have left, and those that
 /// their member no longer has. It also withdraws the consumers of members whose link is down.
-pub(crate) fn continue_review(router: &mut Router, turn: &mut Turn<'_>) {
+pub(crate) fn continue_review(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     while let Some(review) = &mut router.cluster.review
         && !router.cx.is_exhausted()
     {
@@ -302,7 +316,7 @@ pub(crate) fn continue_review(router: &mut Router, turn: &mut Turn<'_>) {
             clear_consumers(router, id, turn);
         }
         if stores_again {
-            store_binding(router, id, true, turn);
+            router.cluster.store_binding(router.cx, id, true, turn);
         }
     }
 }

@@ -9,17 +9,16 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 
-use super::mqtt::note_link;
-use super::retained::resend_retained;
-use super::stored::restore_bindings;
+use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
+use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 use crate::turn::Turn;
 
-impl Router {
+impl Router<'_> {
     /// Adds a member of the cluster connection with this index, unless it is known. Returns the name of its
     /// store-and-forward queue, which exists afterwards.
     pub(crate) fn add_member(
@@ -44,40 +43,16 @@ impl Router {
         name
     }
 
-    /// Records that the bridge to a member has connected or lost its connection. The member's bindings stay either way.
-    pub(crate) fn set_member_connected(
-        &mut self,
-        connection: usize,
-        node_id: &str,
-        is_connected: bool,
-        is_hind: bool,
-        _: &mut Turn<'_>,
-    ) {
-        let id = self.cluster.find_member(connection, node_id);
-        let Some(member) = id.and_then(|id| self.cluster.members.get_mut(&id)) else {
-            return;
-        };
-        member.is_connected = is_connected;
-        match is_connected {
-            true => member.is_hind = is_hind,
-            false => member.is_listening = false,
-        }
-        // Third nodes must learn that its consumers are out of reach.
-        if !is_connected && self.cluster.feeds.iter().any(|feed| feed.max_hops > 1) {
-            self.cluster.begin_review(false);
-        }
-        id.into_iter().for_each(|id| note_link(self, id));
-    }
-
     /// Removes a member that has left for good. Nothing is routed to it any more. Its store-and-forward queue is deleted if
     /// it is empty.
     pub(crate) fn remove_member(&mut self, connection: usize, node_id: &str, turn: &mut Turn<'_>) {
         let id = self.cluster.find_member(connection, node_id);
-        self.set_member_connected(connection, node_id, false, false, turn);
+        self.cluster
+            .set_member_connected(self.cx, connection, node_id, false, false, turn);
         let Some(member) = id.and_then(|id| self.cluster.members.remove(&id)) else {
             return;
         };
-        resend_retained(self);
+        self.cluster.resend_retained(self.cx);
         if member.bindings > 0 {
             self.cluster.begin_review(false);
         }
@@ -92,28 +67,56 @@ impl Router {
     }
 }
 
-/// Records that a member is stopping in order. Its non-durable queues end with it, so nothing is kept for them.
-pub(crate) fn member_stops(router: &mut Router, connection: usize, node_id: &str) {
-    let id = router.cluster.find_member(connection, node_id);
-    if let Some(member) = id.and_then(|id| router.cluster.members.get_mut(&id)) {
-        member.stopped = Some(member.generation);
-        router.cluster.begin_review(false);
+impl Cluster {
+    /// Records that the bridge to a member has connected or lost its connection. The member's bindings stay either way.
+    pub(crate) fn set_member_connected(
+        &mut self,
+        cx: &mut Context,
+        connection: usize,
+        node_id: &str,
+        is_connected: bool,
+        is_hind: bool,
+        _: &mut Turn<'_>,
+    ) {
+        let id = self.find_member(connection, node_id);
+        let Some(member) = id.and_then(|id| self.members.get_mut(&id)) else {
+            return;
+        };
+        member.is_connected = is_connected;
+        match is_connected {
+            true => member.is_hind = is_hind,
+            false => member.is_listening = false,
+        }
+        // Third nodes must learn that its consumers are out of reach.
+        if !is_connected && self.feeds.iter().any(|feed| feed.max_hops > 1) {
+            self.begin_review(false);
+        }
+        id.into_iter().for_each(|id| self.note_link(cx, id));
     }
-}
 
-/// Forgets a member that is not connected and whose store-and-forward queue an operator has deleted.
-pub(in crate::routing) fn forget_member_of(router: &mut Router, deleted: QueueId) {
-    let members = &mut router.cluster.members;
-    let before = members.len();
-    members.retain(|_, member| member.is_connected || member.queue != deleted);
-    if members.len() < before {
-        router.cluster.begin_review(false);
+    /// Records that a member is stopping in order. Its non-durable queues end with it, so nothing is kept for them.
+    pub(crate) fn member_stops(&mut self, connection: usize, node_id: &str) {
+        let id = self.find_member(connection, node_id);
+        if let Some(member) = id.and_then(|id| self.members.get_mut(&id)) {
+            member.stopped = Some(member.generation);
+            self.begin_review(false);
+        }
+    }
+
+    /// Forgets a member that is not connected and whose store-and-forward queue an operator has deleted.
+    pub(in crate::routing) fn forget_member_of(&mut self, deleted: QueueId) {
+        let members = &mut self.members;
+        let before = members.len();
+        members.retain(|_, member| member.is_connected || member.queue != deleted);
+        if members.len() < before {
+            self.begin_review(false);
+        }
     }
 }
 
 /// After recovery: adds a member for each store-and-forward queue of a configured cluster connection, with its stored
 /// bindings. They are then in `Router::cluster.members`, not connected.
-pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
+pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
     let settings = router.cx.settings.clone();
     let prefix = format!("{}{INFIX}", settings.cluster.internal_prefix);
     let addresses = router.cx.state.addresses.by_name_from(Included(&prefix));
@@ -131,7 +134,7 @@ pub(crate) fn restore_members(router: &mut Router, turn: &mut Turn<'_>) {
             router.add_member(connection, node_id, turn);
         }
     }
-    restore_bindings(router, turn);
+    router.cluster.restore_bindings(router.cx, turn);
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.
@@ -145,7 +148,11 @@ pub(super) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> St
 }
 
 /// The store-and-forward queue of this name, created if it is missing.
-pub(super) fn ensure_queue(router: &mut Router, name: &Arc<str>, turn: &mut Turn<'_>) -> QueueId {
+pub(super) fn ensure_queue(
+    router: &mut Router<'_>,
+    name: &Arc<str>,
+    turn: &mut Turn<'_>,
+) -> QueueId {
     router.cx.separate_ids(turn.now.wall);
     let existing = router.cx.state.queues.named(name).map(|it| it.id());
     let id = existing.unwrap_or_else(|| {
@@ -169,8 +176,8 @@ pub(super) fn ensure_queue(router: &mut Router, name: &Arc<str>, turn: &mut Turn
     });
     let state = &mut router.cx.state;
     if let Some(queue) = state.queues.get_mut(id) {
-        queue.internal = true;
-        queue.is_unroutable = true;
+        queue.mark_internal();
+        queue.close_to_routing();
         if let Some(address) = state.addresses.get_mut(queue.address_id()) {
             address.internal = true;
         }

@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Routing in a cluster: exchanging bindings with the members, choosing between local and remote queues, and putting
+//! Routing in a cluster: taking in the bindings of the members, choosing between local and remote queues, and putting
 //! messages on store-and-forward queues.
 //!
 //! The bridges call [`members`] and [`inbound`]. The router calls the rest, and skips all of it while there are no members.
 
 pub(crate) mod balance;
-pub(crate) mod client_ids;
 pub(crate) mod forward;
-pub(crate) mod grouping_handler;
 pub(crate) mod groups;
 pub(crate) mod inbound;
 pub(crate) mod members;
-pub(crate) mod mqtt;
-pub(crate) mod outbound;
+mod pass_on;
 pub(crate) mod redistribute;
 pub(super) mod relay;
 pub(crate) mod remote_address;
-pub(super) mod retained;
-mod stored;

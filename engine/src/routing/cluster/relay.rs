@@ -32,7 +32,7 @@ pub(crate) fn relayed_from<'a>(
 
 /// Stores a message from the sender's queue `source` together with `unit`.
 pub(crate) fn relay(
-    router: &mut Router,
+    router: &mut Router<'_>,
     from: ConnectionId,
     (message, source): (&Message, &str),
     mut unit: Unit,
@@ -62,13 +62,16 @@ pub(crate) fn relay(
     let scheduled = scheduled.and_then(|at| u64::try_from(at.as_integer()?).ok());
     let queue = router.cx.state.queues.named(&name).map(|it| it.id());
     let routed = queue
-        .and_then(|it| route_to_store_and_forward(router, copy, it, scheduled.unwrap_or(0), turn))
+        .and_then(|it| {
+            route_to_store_and_forward(router.cx, copy, it, scheduled.unwrap_or(0), turn)
+        })
         .expect("a member's queue exists after `add_member`");
     if let Some(paged) = routed.paged.first() {
-        let Router { cx, pages, .. } = router;
-        pages.wait_for_pages(cx, from, paged.address, turn);
+        router
+            .pages
+            .wait_for_pages(router.cx, from, paged.address, turn);
     }
     routed.records(&mut unit);
     router.cx.commit(Some(from), &unit, true, turn);
-    router.enqueue_routed(Some(from), routed, turn);
+    routed.enqueue(router.cx, router.pages, Some(from), turn);
 }

@@ -10,7 +10,9 @@ use hind_model::message::reply_to::ReplyKind;
 use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::notification::Announcement;
+use crate::context::Context;
 use crate::routing::Router;
+use crate::routing::advisory::Advisories;
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::Turn;
 
@@ -73,71 +75,82 @@ pub(crate) fn remote_temporary<'a>(
     bindings.find(|it| it.announced.is_temporary() && cluster.member_of(it).is_some())
 }
 
-/// An address that exists on another node, and that a client of this one cannot or should not create for itself.
-pub(crate) fn remote_address(router: &Router, name: &Arc<str>) -> Option<RemoteAddress> {
-    let cluster = &router.cluster;
-    if !has_remote_queues(cluster, name) || router.cx.state.addresses.id(name).is_some() {
-        return None;
+impl Cluster {
+    /// An address that exists on another node, and that a client of this one cannot or should not create for itself.
+    pub(crate) fn remote_address(&self, cx: &Context, name: &Arc<str>) -> Option<RemoteAddress> {
+        if !has_remote_queues(self, name) || cx.state.addresses.id(name).is_some() {
+            return None;
+        }
+        let is_temporary = remote_temporary(self, name).is_some();
+        if !is_temporary && cx.settings_for(name).auto_create_addresses {
+            return None;
+        }
+        let has = |routing: &RoutingType| {
+            bindings_on(self, name).any(|it| it.announced.routing.is_none_or(|it| it == *routing))
+        };
+        let routing = [RoutingType::Multicast, RoutingType::Anycast];
+        Some(RemoteAddress {
+            routing: routing.into_iter().filter(has).collect(),
+            is_temporary,
+        })
     }
-    let is_temporary = remote_temporary(cluster, name).is_some();
-    if !is_temporary && router.cx.settings_for(name).auto_create_addresses {
-        return None;
-    }
-    let has = |routing: &RoutingType| {
-        bindings_on(cluster, name).any(|it| it.announced.routing.is_none_or(|it| it == *routing))
-    };
-    let routing = [RoutingType::Multicast, RoutingType::Anycast];
-    Some(RemoteAddress {
-        routing: routing.into_iter().filter(has).collect(),
-        is_temporary,
-    })
-}
 
-/// Creates the local counterpart of a [`remote_address`], which routing needs.
-pub(crate) fn adopt_address(router: &mut Router, name: &Arc<str>, turn: &mut Turn<'_>) {
-    let Some(remote) = remote_address(router, name) else {
-        return;
-    };
-    let id = AddressId(router.cx.new_id(turn));
-    let record = AddressRecord {
-        id,
-        name: name.clone(),
-        anycast: remote.routing.contains(&RoutingType::Anycast),
-        multicast: remote.routing.contains(&RoutingType::Multicast),
-        auto_created: true,
-        paused: false,
-        temporary: remote.is_temporary,
-    };
-    router
-        .cx
-        .commit(None, &[Record::Address(record)], false, turn);
-    if let Some(address) = router.cx.state.addresses.get_mut(id) {
-        address.unused_since = Some(turn.now.wall);
+    /// Creates the local counterpart of a [`Cluster::remote_address`], which routing needs.
+    pub(crate) fn adopt_address(&self, cx: &mut Context, name: &Arc<str>, turn: &mut Turn<'_>) {
+        let Some(remote) = self.remote_address(cx, name) else {
+            return;
+        };
+        let id = AddressId(cx.new_id(turn));
+        let record = AddressRecord {
+            id,
+            name: name.clone(),
+            anycast: remote.routing.contains(&RoutingType::Anycast),
+            multicast: remote.routing.contains(&RoutingType::Multicast),
+            auto_created: true,
+            paused: false,
+            temporary: remote.is_temporary,
+        };
+        cx.commit(None, &[Record::Address(record)], false, turn);
+        if let Some(address) = cx.state.addresses.get_mut(id) {
+            address.unused_since = Some(turn.now.wall);
+        }
     }
-}
 
-/// Tells OpenWire clients of a temporary destination on another node. They refuse to send to one that they have not heard of.
-pub(super) fn binding_appeared(router: &mut Router, id: QueueId, turn: &mut Turn<'_>) {
-    let announced = router.cluster.bindings.get(id).map(|it| &it.announced);
-    let Some(announced) = announced.filter(|it| it.is_temporary() && it.routing_name == it.address)
-    else {
-        return;
-    };
-    let kind = match announced.routing {
-        Some(RoutingType::Multicast) => ReplyKind::TemporaryTopic,
-        _ => ReplyKind::TemporaryQueue,
-    };
-    router.temporary.add(kind, &announced.address, turn.events);
+    /// Tells OpenWire clients of a temporary destination on another node. They refuse to send to one that they have not heard of.
+    pub(super) fn binding_appeared(
+        &self,
+        advisories: &mut Advisories,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        let announced = self.bindings.get(id).map(|it| &it.announced);
+        let Some(announced) =
+            announced.filter(|it| it.is_temporary() && it.routing_name == it.address)
+        else {
+            return;
+        };
+        let kind = match announced.routing {
+            Some(RoutingType::Multicast) => ReplyKind::TemporaryTopic,
+            _ => ReplyKind::TemporaryQueue,
+        };
+        advisories
+            .temporary
+            .add(kind, &announced.address, turn.events);
+    }
 }
 
 /// Removes what this node has kept for a temporary destination on another node.
-pub(super) fn binding_vanished(router: &mut Router, announced: &Announcement, turn: &mut Turn<'_>) {
+pub(super) fn binding_vanished(
+    router: &mut Router<'_>,
+    announced: &Announcement,
+    turn: &mut Turn<'_>,
+) {
     let name = &announced.address;
-    if !announced.is_temporary() || remote_temporary(&router.cluster, name).is_some() {
+    if !announced.is_temporary() || remote_temporary(router.cluster, name).is_some() {
         return;
     }
     if router.cx.state.queues.named(name).is_none() {
-        router.temporary.remove(name, turn.events);
+        router.own.advisories.temporary.remove(name, turn.events);
     }
     if let Some(address) = router.cx.state.addresses.id(name) {
         router.delete_temporary_address(None, address, turn);

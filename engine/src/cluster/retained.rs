@@ -12,12 +12,14 @@ use hind_model::address::name::split_fqqn;
 use hind_model::id::{MessageId, SettingId};
 use hind_model::message::{Kind, Message, Qos, Value};
 
-use super::forward::without_routes;
+use super::Cluster;
+use super::binding::without_routes;
+use super::member::{Member, MemberId};
+use super::mqtt::{ADDRESS, Peer};
 use super::outbound::is_announced;
-use crate::cluster::member::{Member, MemberId};
-use crate::cluster::mqtt::{ADDRESS, Peer};
 use crate::context::Context;
-use crate::routing::{Routed, Router};
+use crate::paging::PageStore;
+use crate::routed::Routed;
 use crate::state::State;
 use crate::state::cluster_entries::weight;
 use crate::storage::record::{ClusterEntry, MessageRecord, Record, Table};
@@ -58,7 +60,7 @@ impl<'a> Version<'a> {
     /// That of the retained message of an address, or of its deletion.
     fn current(state: &'a State, address: &str) -> Option<Self> {
         let deletion = state
-            .cluster_entries
+            .cluster_entries()
             .of(Table::Deletions)
             .get(address)
             .map(|it| Self {
@@ -66,13 +68,13 @@ impl<'a> Version<'a> {
                 is_deletion: true,
                 content: None,
             });
-        deletion.max(state.retained.of(address).map(|it| Self::of(it)))
+        deletion.max(state.retained().of(address).map(|it| Self::of(it)))
     }
 }
 
 /// Gives a message that a client retains or deletes here a version above the current one, and adds what the cluster must
 /// remember of that to `unit`.
-pub(in crate::routing) fn supersede(state: &State, message: &mut Arc<Message>, unit: &mut Unit) {
+pub(crate) fn supersede(state: &State, message: &mut Arc<Message>, unit: &mut Unit) {
     let current = Version::current(state, split_fqqn(&message.address).0);
     if let Some(current) = current.filter(|it| it.time >= message.timestamp) {
         Arc::make_mut(message).timestamp = current.time.saturating_add(1);
@@ -87,8 +89,8 @@ pub(in crate::routing) fn supersede(state: &State, message: &mut Arc<Message>, u
 /// false if that has already arrived: the same client has published to the address on another node.
 ///
 /// A single broker publishes the will before the client's next connection can retain "online". A cluster can be much later.
-pub(in crate::routing) fn date_will(state: &State, will: &mut Arc<Message>, made_at: u64) -> bool {
-    let current = state.retained.of(split_fqqn(&will.address).0);
+pub(crate) fn date_will(state: &State, will: &mut Arc<Message>, made_at: u64) -> bool {
+    let current = state.retained().of(split_fqqn(&will.address).0);
     let newer = current.filter(|it| it.timestamp > made_at);
     let publishers = newer.and_then(|it| it.published.as_ref().zip(will.published.as_ref()));
     if publishers.is_some_and(|(theirs, own)| theirs.stored && theirs.client_id == own.client_id) {
@@ -99,13 +101,13 @@ pub(in crate::routing) fn date_will(state: &State, will: &mut Arc<Message>, made
 }
 
 /// Adds the deletion of a retained message that has expired to `unit`. A node that was down may still have its predecessor.
-pub(in crate::routing) fn remember_expiry(
+pub(crate) fn remember_expiry(
     cx: &mut Context,
     id: MessageId,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    if let Some(mut message) = cx.state.retained.get(id).map(|it| Message::clone(it)) {
+    if let Some(mut message) = cx.state.retained().get(id).map(|it| Message::clone(it)) {
         message.id = MessageId(cx.new_id(turn));
         remember_deletion(&cx.state, &message, ELSEWHERE, unit);
     }
@@ -120,7 +122,7 @@ fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut 
         time: message.timestamp,
         value: origin.into(),
     };
-    let deletions = state.cluster_entries.of(Table::Deletions);
+    let deletions = state.cluster_entries().of(Table::Deletions);
     let mut bytes = deletions.bytes() + weight(&entry.key, origin);
     for oldest in deletions.after(0) {
         if bytes <= DELETION_BYTES_MAX {
@@ -134,7 +136,7 @@ fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut 
 
 fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
     let deletion = state
-        .cluster_entries
+        .cluster_entries()
         .of(Table::Deletions)
         .get(split_fqqn(&message.address).0);
     unit.extend(deletion.map(|it| Record::SettingRemoved(it.id)));
@@ -142,20 +144,20 @@ fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
 
 /// The records that apply a member's retained message or deletion; none if this node has a later one. No subscriber gets it: a
 /// current one has got it by routing.
-pub(super) fn apply_retained(
-    router: &mut Router,
+pub(crate) fn apply_retained(
+    cx: &mut Context,
     address: &str,
     sent: &Message,
     turn: &mut Turn<'_>,
 ) -> Unit {
     let mut unit = Unit::new();
-    let is_later = Version::current(&router.cx.state, address) < Some(Version::of(sent));
-    if !is_later || router.cx.settings.wildcard.is_wildcard(address) {
+    let is_later = Version::current(&cx.state, address) < Some(Version::of(sent));
+    if !is_later || cx.settings.wildcard.is_wildcard(address) {
         return unit;
     }
     let expiration = sent.properties.get(EXPIRES).and_then(|it| it.as_integer());
     let mut message = Message {
-        id: MessageId(router.cx.new_id(turn)),
+        id: MessageId(cx.new_id(turn)),
         address: address.into(),
         properties: sent
             .properties
@@ -170,15 +172,20 @@ pub(super) fn apply_retained(
         published.stored = true;
         (message.durable, message.priority) = (published.qos > Qos::AtMostOnce, 0);
     }
-    let state = &router.cx.state;
+    let state = &cx.state;
     let before = state
-        .retained
+        .retained()
         .of(address)
         .map(|it| Record::RetainedRemoved(it.id));
     if message.body.is_empty() {
         unit.extend(before);
         remember_deletion(state, &message, ELSEWHERE, &mut unit);
-    } else if router.admit_retained(&message).is_ok() {
+    } else if cx
+        .state
+        .retained()
+        .admit(&message, cx.settings.limits.retained_bytes)
+        .is_ok()
+    {
         forget_deletion(state, &message, &mut unit);
         let (message, routes) = (message.into(), Default::default());
         unit.push(Record::Retained(MessageRecord { message, routes }));
@@ -189,20 +196,70 @@ pub(super) fn apply_retained(
     unit
 }
 
-/// Sends everything again after a member has left for good, because its last changes may have reached only this node.
-pub(super) fn resend_retained(router: &mut Router) {
-    for peer in router.cluster.mqtt.peers.values_mut() {
-        (peer.retained_after, peer.linked_at) = (0, router.cx.last_id().0);
+impl Cluster {
+    /// Sends everything again after a member has left for good, because its last changes may have reached only this node.
+    pub(crate) fn resend_retained(&mut self, cx: &Context) {
+        for peer in self.mqtt.peers.values_mut() {
+            (peer.retained_after, peer.linked_at) = (0, cx.last_id().0);
+        }
     }
-}
 
-/// Whether [`send_retained`] has work.
-pub(super) fn has_retained_to_send(router: &Router) -> bool {
-    let (state, cluster) = (&router.cx.state, &router.cluster);
-    cluster.mqtt.peers.iter().any(|(id, peer)| {
-        let member = cluster.members.get(id);
-        member.is_some_and(|it| has_capacity(state, it, peer)) && next_change(state, peer).is_some()
-    })
+    /// Whether [`Cluster::send_retained`] has work.
+    pub(super) fn has_retained_to_send(&self, state: &State) -> bool {
+        self.mqtt.peers.iter().any(|(id, peer)| {
+            let member = self.members.get(id);
+            member.is_some_and(|it| has_capacity(state, it, peer))
+                && next_change(state, peer).is_some()
+        })
+    }
+
+    /// Puts the changes that each Hind member lacks on its store-and-forward queue, until that is full or the work budget ends.
+    pub(super) fn send_retained(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut peers = Vec::from_iter(self.mqtt.peers.keys().copied());
+        while !peers.is_empty() && !cx.is_exhausted() {
+            peers.retain(|member| self.send_next_retained(cx, pages, *member, turn).is_some());
+        }
+    }
+
+    /// `None` if nothing more can be sent to the member now.
+    fn send_next_retained(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: MemberId,
+        turn: &mut Turn<'_>,
+    ) -> Option<()> {
+        cx.spend(1);
+        let (member, peer) = (self.members.get(&id)?, self.mqtt.peers.get_mut(&id)?);
+        let change =
+            next_change(&cx.state, peer).filter(|_| has_capacity(&cx.state, member, peer))?;
+        peer.retained_after = change.id();
+        let connection = cx.settings.cluster.connections.get(member.connection)?;
+        // With one hop, every node hears of a change from the node that made it.
+        let is_news = change.is_own() || change.id() <= peer.linked_at || connection.max_hops > 1;
+        let address = change.address();
+        if !is_news
+            || !is_announced(&cx.settings, address)
+            || !is_within(&connection.address, address)
+        {
+            return Some(());
+        }
+        let mut message = change.to_message();
+        message.id = MessageId(cx.new_id(turn));
+        cx.spend(COPY);
+        if peer.unconfirmed.len() >= WINDOW {
+            peer.unconfirmed.pop_front();
+        }
+        peer.unconfirmed.push_back(message.id);
+        let routed = Routed::in_memory(message, member.queue, false);
+        routed.enqueue(cx, pages, None, turn);
+        Some(())
+    }
 }
 
 fn has_capacity(state: &State, member: &Member, peer: &Peer) -> bool {
@@ -266,9 +323,9 @@ impl Change<'_> {
 }
 
 fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
-    let retained = state.retained.next_after(MessageId(peer.retained_after));
+    let retained = state.retained().next_after(MessageId(peer.retained_after));
     let deleted = state
-        .cluster_entries
+        .cluster_entries()
         .of(Table::Deletions)
         .after(peer.retained_after)
         .next();
@@ -276,41 +333,6 @@ fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
     changes
         .chain(deleted.map(Change::Deleted))
         .min_by_key(Change::id)
-}
-
-/// Puts the changes that each Hind member lacks on its store-and-forward queue, until that is full or the work budget ends.
-pub(super) fn send_retained(router: &mut Router, turn: &mut Turn<'_>) {
-    let mut peers = Vec::from_iter(router.cluster.mqtt.peers.keys().copied());
-    while !peers.is_empty() && !router.cx.is_exhausted() {
-        peers.retain(|member| send_next(router, *member, turn).is_some());
-    }
-}
-
-/// `None` if nothing more can be sent to the member now.
-fn send_next(router: &mut Router, id: MemberId, turn: &mut Turn<'_>) -> Option<()> {
-    let (cx, cluster) = (&mut router.cx, &mut router.cluster);
-    cx.spend(1);
-    let (member, peer) = (cluster.members.get(&id)?, cluster.mqtt.peers.get_mut(&id)?);
-    let change = next_change(&cx.state, peer).filter(|_| has_capacity(&cx.state, member, peer))?;
-    peer.retained_after = change.id();
-    let connection = cx.settings.cluster.connections.get(member.connection)?;
-    // With one hop, every node hears of a change from the node that made it.
-    let is_news = change.is_own() || change.id() <= peer.linked_at || connection.max_hops > 1;
-    let address = change.address();
-    if !is_news || !is_announced(&cx.settings, address) || !is_within(&connection.address, address)
-    {
-        return Some(());
-    }
-    let mut message = change.to_message();
-    message.id = MessageId(cx.new_id(turn));
-    cx.spend(COPY);
-    if peer.unconfirmed.len() >= WINDOW {
-        peer.unconfirmed.pop_front();
-    }
-    peer.unconfirmed.push_back(message.id);
-    let routed = Routed::in_memory(message, member.queue, false);
-    router.enqueue_routed(None, routed, turn);
-    Some(())
 }
 
 /// Whether an address passes the `address` of a cluster connection: a list of prefixes, of which those after `!` exclude.

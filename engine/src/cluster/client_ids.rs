@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Keeps MQTT client ids unique in the cluster [MQTT-3.1.4-3].
+//!
+//! An Artemis member closes its connection on a `SESSION_CREATED` notification with the same client id, and this node does the
+//! same for Artemis's. Hind members exchange *claims* instead: a client id with the time of its connection. The later claim wins
+//! on both nodes, so exactly one of two simultaneous connections stays, also when a link was down while they were made.
+
+use bytes::{Buf, BufMut, Bytes};
+use hind_model::client_session::SessionExpiry;
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
+
+use super::Cluster;
+use super::member::MemberId;
+use super::mqtt::ADDRESS;
+use super::notification::{self, DISTANCE};
+use crate::context::Context;
+use crate::paging::PageStore;
+use crate::session::Client;
+use crate::state::State;
+use crate::turn::Turn;
+
+pub(crate) const SESSION_CREATED: &str = "SESSION_CREATED";
+const PROTOCOL: &str = "_AMQ_Protocol_Name";
+const CLIENT_ID: &str = "_AMQ_Client_ID";
+/// Marks a message whose body is a list of claims, and holds the sender's node id. A claim is a time (u64), the length of a
+/// client id (u16) and that id.
+pub(super) const CLAIMS_OF: &str = "_HIND_ClaimsOf";
+/// A message takes no further claim from this size, in bytes.
+const BODY_MAX: usize = 32 * 1024;
+
+impl Cluster {
+    /// Notes that a connection has got its MQTT session.
+    pub(crate) fn claim_client_id(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
+        let mqtt = &mut self.mqtt;
+        if let Some(client) = cx.clients.get_mut(id) {
+            // Later than every claim that has arrived, whatever the clocks of the nodes.
+            client.attached_at = turn.now.wall.max(mqtt.latest_claim.saturating_add(1));
+        }
+        if !mqtt.peers.is_empty() {
+            mqtt.attached.push(id);
+        }
+        if self.members.values().any(|it| !it.is_hind) {
+            self.notify_artemis(cx, pages, id, turn);
+        }
+    }
+
+    fn notify_artemis(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
+        let session = cx
+            .client_session_of(id)
+            .and_then(|it| cx.state.client_sessions.get(it));
+        let Some(session) = session else {
+            return;
+        };
+        let mut properties = PropertiesBuilder::default();
+        let address = &cx.settings.management.notification_address;
+        properties.push(notification::ADDRESS, Value::Text(address));
+        properties.push(DISTANCE, Value::Int(0));
+        properties.push("_AMQ_ConnectionName", Value::Text(&id.to_string()));
+        properties.push(PROTOCOL, Value::Text("MQTT"));
+        properties.push(CLIENT_ID, Value::Text(&session.client_id));
+        self.notify_members(cx, pages, SESSION_CREATED, properties, turn);
+    }
+
+    /// Whether [`Cluster::send_claims`] has work.
+    pub(super) fn has_claims(&self) -> bool {
+        let mqtt = &self.mqtt;
+        !mqtt.attached.is_empty() || mqtt.peers.values().any(|it| it.clients_after.is_some())
+    }
+
+    /// Reports the new connections to all Hind members, and a portion of the older ones to those with a new link.
+    pub(super) fn send_claims(&mut self, cx: &mut Context) {
+        let attached = std::mem::take(&mut self.mqtt.attached);
+        let new = attached.iter().filter_map(|id| cx.clients.get(*id));
+        let new = claim_messages(cx, new.map(|it| &**it));
+        for (id, peer) in &mut self.mqtt.peers {
+            let mut older = Vec::new();
+            if let Some(after) = peer.clients_after.filter(|_| !cx.is_exhausted()) {
+                let portion = Vec::from_iter(cx.clients.after(after).take(cx.state.work.portion()));
+                peer.clients_after = portion.last().map(|(id, _)| *id);
+                older = claim_messages(cx, portion.iter().map(|(_, it)| &***it));
+                let examined = portion.len();
+                cx.state.work.spend_each(examined);
+            }
+            if let Some(member) = self.members.get(id) {
+                let messages = older.into_iter().chain(new.iter().cloned());
+                self.outbox
+                    .extend(messages.map(|it| (member.node_id.clone(), it.into())));
+            }
+        }
+    }
+
+    /// Closes the connections whose client id the node `node_id` has claimed later.
+    pub(super) fn apply_claims(
+        &mut self,
+        cx: &mut Context,
+        node_id: &str,
+        mut body: &[u8],
+        turn: &mut Turn<'_>,
+    ) {
+        while let Some((time, client_id)) = next_claim(&mut body) {
+            cx.spend(1);
+            let latest = &mut self.mqtt.latest_claim;
+            *latest = time.max(*latest);
+            let client = holder_of(&cx.state, client_id).and_then(|it| cx.clients.get(it));
+            if client.is_none_or(|it| (it.attached_at, &*cx.node_id) < (time, node_id)) {
+                give_way(cx, client_id, turn);
+            }
+        }
+    }
+
+    /// Handles a member's `SESSION_CREATED`.
+    pub(crate) fn handle_session(
+        &self,
+        cx: &mut Context,
+        member: MemberId,
+        properties: &Properties,
+        turn: &mut Turn<'_>,
+    ) {
+        let is_artemis = self.members.get(&member).is_some_and(|it| !it.is_hind);
+        let protocol = properties.text(PROTOCOL).unwrap_or_default();
+        // One that has travelled further may be about this node's own connection.
+        let is_direct = properties.get(DISTANCE).and_then(|it| it.as_integer()) == Some(0);
+        if is_artemis
+            && is_direct
+            && protocol.starts_with("MQTT")
+            && let Some(client_id) = properties.text(CLIENT_ID)
+        {
+            give_way(cx, client_id, turn);
+        }
+    }
+}
+
+fn claim_messages<'a>(cx: &Context, clients: impl Iterator<Item = &'a Client>) -> Vec<Message> {
+    let mut bodies: Vec<Vec<u8>> = Vec::new();
+    for client in clients {
+        let session = client
+            .client_session
+            .and_then(|id| cx.state.client_sessions.get(id));
+        let name = session.map(|it| it.client_id.as_bytes());
+        let Some((name, length)) = name.and_then(|it| Some((it, u16::try_from(it.len()).ok()?)))
+        else {
+            continue;
+        };
+        let mut body = bodies.pop_if(|it| it.len() < BODY_MAX).unwrap_or_default();
+        body.put_u64(client.attached_at);
+        body.put_u16(length);
+        body.put_slice(name);
+        bodies.push(body);
+    }
+    let message = |body: Vec<u8>| {
+        let mut properties = PropertiesBuilder::default();
+        properties.push(CLAIMS_OF, Value::Text(&cx.node_id));
+        let mut message = Message::new(ADDRESS.into(), Kind::Bytes, Bytes::from(body));
+        message.durable = false;
+        message.properties = properties.finish();
+        message
+    };
+    bodies.into_iter().map(message).collect()
+}
+
+/// The client is connected to another node: closes its connection here, and cancels a will that has a delay [MQTT-3.1.3-9].
+fn give_way(cx: &mut Context, client_id: &str, turn: &mut Turn<'_>) {
+    let sessions = &mut cx.state.client_sessions;
+    let id = sessions.of_client(client_id).map(|it| it.id);
+    let Some(session) = id.and_then(|id| sessions.get_mut(id)) else {
+        return;
+    };
+    let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
+    // The end of the session publishes the will whatever its delay.
+    let outlasts = session.expiry != SessionExpiry::AT_ONCE;
+    let cancelled = session.will.take_if(|it| outlasts && it.will.delay_s > 0);
+    if let Some(holder) = holder {
+        cx.send_event(holder, Event::TakenOver, turn);
+    } else if cancelled.is_some() {
+        let left = session.logged.then(|| session.left_record());
+        sessions.set_times(id, None, ends_at);
+        cx.commit(None, left.as_slice(), false, turn);
+    }
+}
+
+fn next_claim<'a>(body: &mut &'a [u8]) -> Option<(u64, &'a str)> {
+    let (time, length) = (body.try_get_u64().ok()?, body.try_get_u16().ok()?);
+    let name = body.split_off(..usize::from(length))?;
+    Some((time, str::from_utf8(name).ok()?))
+}
+
+fn holder_of(state: &State, client_id: &str) -> Option<ConnectionId> {
+    state.client_sessions.of_client(client_id)?.connection
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_of_claims_that_is_cut_short_gives_the_complete_ones() {
+        let whole = b"\0\0\0\0\0\0\0\x07\0\x02ab\0\0\0\0\0\0\0\x08\0\x01c";
+        for length in 0..=whole.len() {
+            let mut body = &whole[..length];
+            let claims = Vec::from_iter(std::iter::from_fn(|| next_claim(&mut body)));
+            let complete = usize::from(length >= 12) + usize::from(length == whole.len());
+            assert_eq!(claims, [(7, "ab"), (8, "c")][..complete]);
+        }
+    }
+}

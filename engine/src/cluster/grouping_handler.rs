@@ -1,0 +1,506 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Agrees with the other nodes on the queue of each message group (manual, chapter Message Grouping, Clustered Grouping).
+//!
+//! A `REMOTE` handler sends a `PROPOSAL`. The one `LOCAL` handler accepts the first for each key, stores it, and answers every
+//! proposal with a `PROPOSAL_RESPONSE` to all members. An `UNPROPOSAL` withdraws a decision.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::id::{QueueId, SettingId};
+use hind_model::message::{Properties, PropertiesBuilder, Value};
+use hind_model::time::{Instant, Now};
+
+use super::Cluster;
+use super::grouping::Assignment;
+use super::member::{Member, MemberId};
+use super::notification::{ADDRESS, DISTANCE};
+use super::outbound::{cluster_name, routing_name};
+use crate::context::Context;
+use crate::paging::PageStore;
+use crate::queue::Queue;
+use crate::settings::ClusteredSettings;
+use crate::storage::record::{ClusterEntry, Record, Table};
+use crate::turn::Turn;
+
+pub(crate) const PROPOSAL: &str = "PROPOSAL";
+pub(crate) const PROPOSAL_RESPONSE: &str = "PROPOSAL_RESPONSE";
+pub(crate) const UNPROPOSAL: &str = "UNPROPOSAL";
+const KEY: &str = "_JBM_ProposalGroupId";
+const PROPOSED: &str = "_JBM_ProposalValue";
+const ALTERNATIVE: &str = "_JBM_ProposalAltValue";
+
+/// The memory of all assignments, in bytes. Beyond it, those that have been unused for longest are withdrawn.
+const BYTES_MAX: usize = 64 << 20;
+/// How often an unanswered proposal is repeated. A link that is down loses it or its response.
+pub(crate) const REPEAT: Duration = Duration::from_millis(500);
+/// The [work](crate::work) of adding or removing an assignment.
+const ASSIGNMENT: u64 = 8;
+
+/// The content of one of the three notifications.
+#[derive(Clone, Copy)]
+struct Proposal<'a> {
+    key: &'a str,
+    /// A cluster name.
+    queue: &'a str,
+    /// In a response: the queue that was decided, if it is another one.
+    alternative: Option<&'a str>,
+    distance: i64,
+}
+
+impl<'a> Proposal<'a> {
+    fn new(key: &'a str, queue: &'a str) -> Self {
+        Self {
+            key,
+            queue,
+            alternative: None,
+            distance: 0,
+        }
+    }
+
+    fn read(properties: &'a Properties) -> Option<Self> {
+        Some(Self {
+            key: properties.text(KEY)?,
+            queue: properties.text(PROPOSED)?,
+            alternative: properties.text(ALTERNATIVE),
+            distance: properties.get(DISTANCE)?.as_integer()?,
+        })
+    }
+
+    fn send(
+        self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        cluster: &mut Cluster,
+        kind: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut feeds = cluster.feeds.iter();
+        let handler = cx.settings.cluster.grouping.as_ref();
+        let Some(handler) = handler.filter(|_| feeds.any(|it| self.distance < it.max_hops.into()))
+        else {
+            return;
+        };
+        let mut properties = PropertiesBuilder::default();
+        properties.push(KEY, Value::Text(self.key));
+        properties.push(PROPOSED, Value::Text(self.queue));
+        if let Some(alternative) = self.alternative {
+            properties.push(ALTERNATIVE, Value::Text(alternative));
+        }
+        properties.push("_AMQ_Binding_Type", Value::Int(0));
+        properties.push(ADDRESS, Value::Text(&handler.address));
+        let distance = i32::try_from(self.distance).unwrap_or(i32::MAX);
+        properties.push(DISTANCE, Value::Int(distance));
+        cluster.notify_members(cx, pages, kind, properties, turn);
+    }
+}
+
+/// Whether this node makes the decisions.
+pub(super) fn is_decider(settings: &ClusteredSettings) -> bool {
+    let handler = settings.cluster.grouping.as_ref();
+    handler.is_some_and(|it| it.is_local)
+}
+
+impl Cluster {
+    /// After recovery: restores the decisions of a `LOCAL` handler, and starts its reaper.
+    pub(crate) fn start_grouping(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let stored = cx.state.cluster_entries().of(Table::Groups).after(0);
+        let handler = cx.settings.cluster.grouping.as_ref();
+        let Some(handler) = handler.filter(|it| it.is_local) else {
+            // Another node may decide otherwise from now on.
+            let unit = Vec::from_iter(stored.map(|it| Record::SettingRemoved(it.id)));
+            return cx.commit(None, &unit, false, turn);
+        };
+        let grouping = &mut self.grouping;
+        for entry in stored {
+            let assignment = assignment(entry.value.clone(), Some(grouping.epoch), turn.now);
+            grouping.assignments.insert(entry.key.clone(), assignment);
+        }
+        let reaps = handler.group_timeout.is_some() && !handler.reaper_period.is_zero();
+        grouping.reaper_due = reaps.then(|| turn.now.monotonic.after(handler.reaper_period));
+    }
+
+    /// Handles a member's `PROPOSAL`, `PROPOSAL_RESPONSE` or `UNPROPOSAL`. A `REMOTE` handler passes it on as far as `max-hops` allows.
+    pub(crate) fn handle_proposal(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        member: MemberId,
+        kind: &str,
+        properties: &Properties,
+        turn: &mut Turn<'_>,
+    ) {
+        let has_handler = cx.settings.cluster.grouping.is_some();
+        let Some(proposal) = Proposal::read(properties).filter(|_| has_handler) else {
+            return;
+        };
+        let key = Arc::from(proposal.key);
+        if kind == PROPOSAL
+            && is_decider(&cx.settings)
+            && self.is_orphaned(cx, proposal, turn.now.monotonic)
+        {
+            self.withdraw_assignment(cx, pages, &key, turn);
+        }
+        let known = self.grouping.assignments.get(&key);
+        let known = known.map(|it| it.queue.clone());
+        match (kind, is_decider(&cx.settings)) {
+            (PROPOSAL, true) => {
+                match known {
+                    Some(_) => self.grouping.assignments.touch(&key, turn.now.wall),
+                    None => self.propose(cx, pages, &key, proposal.queue.into(), turn),
+                }
+                let response = Proposal {
+                    alternative: known.as_deref().filter(|it| *it != proposal.queue),
+                    ..Proposal::new(proposal.key, proposal.queue)
+                };
+                // Like every notification, it waits until the journal is durable.
+                response.send(cx, pages, self, PROPOSAL_RESPONSE, turn);
+            }
+            (PROPOSAL_RESPONSE, false) => {
+                let queue = proposal.alternative.unwrap_or(proposal.queue);
+                self.learn_decision(cx, pages, member, &key, queue.into(), turn);
+            }
+            // A withdrawal that took a detour may be older than the current decision.
+            (UNPROPOSAL, _)
+                if proposal.distance == 0 || known.as_deref() == Some(proposal.queue) =>
+            {
+                self.forget_assignment(cx, &key, turn);
+            }
+            _ => {}
+        }
+        if !is_decider(&cx.settings) {
+            let distance = proposal.distance.saturating_add(1);
+            Proposal {
+                distance,
+                ..proposal
+            }
+            .send(cx, pages, self, kind, turn);
+        }
+    }
+
+    /// Whether a proposal names another queue for a group whose own no longer exists.
+    fn is_orphaned(&self, cx: &Context, proposal: Proposal<'_>, now: Instant) -> bool {
+        let known = self.grouping.assignments.get(proposal.key);
+        known.is_some_and(|it| {
+            &*it.queue != proposal.queue
+                && self.locate_assignment(cx, &it.queue).is_none()
+                && !self.may_be_announced(cx, it, now)
+        })
+    }
+
+    /// The local queue or the remote binding with this cluster name.
+    pub(crate) fn locate_assignment(
+        &self,
+        cx: &Context,
+        cluster_name: &Arc<str>,
+    ) -> Option<QueueId> {
+        let local = cluster_name.strip_suffix(&*cx.node_id);
+        let local = local.and_then(|it| cx.state.queues.named(it));
+        local.map(Queue::id).or_else(|| {
+            let binding = self.bindings.nearest(cluster_name)?;
+            self.member_of(binding).map(|_| binding.id)
+        })
+    }
+
+    /// Whether an assigned queue that is unknown here may still be announced: after a start, the members' lists arrive later than the
+    /// first sends, a decision can overtake the notification of a new queue, and its node may have been down since before this one joined.
+    pub(crate) fn may_be_announced(
+        &self,
+        cx: &Context,
+        assignment: &Assignment,
+        now: Instant,
+    ) -> bool {
+        let is_on = |node_id: &str| assignment.queue.ends_with(node_id);
+        let handler = cx.settings.cluster.grouping.as_ref();
+        let Some(handler) = handler.filter(|_| !is_on(&cx.node_id)) else {
+            return false;
+        };
+        // A REMOTE handler must have time left to get a new decision.
+        let grace = handler.timeout / if handler.is_local { 1 } else { 2 };
+        if self.has_listed(assignment) {
+            return now < assignment.announced.after(grace.min(REPEAT));
+        }
+        // Other nodes may have stored messages of the group for that node, so only the decider gives it up.
+        self.has_hind_decider() || now < assignment.announced.after(grace)
+    }
+
+    /// Whether the node of an assigned queue has listed all its queues on the current link.
+    fn has_listed(&self, assignment: &Assignment) -> bool {
+        let is_its_node = |it: &&Member| assignment.queue.ends_with(&*it.node_id);
+        let mut members = self.members.values().filter(is_its_node);
+        members.any(|it| it.is_listening && it.complete == it.generation)
+    }
+
+    /// Whether the decisions come from another Hind node. Artemis never checks that a decided queue exists.
+    fn has_hind_decider(&self) -> bool {
+        let decider = self.grouping.decider;
+        decider.is_some_and(|(id, ..)| self.members.get(&id).is_some_and(|it| it.is_hind))
+    }
+
+    /// Offers the decider `queue` for a group whose queue is on a node that is unknown here. It accepts if it does not know that node either.
+    pub(crate) fn propose_replacement(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &Arc<str>,
+        queue: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let now = turn.now;
+        let known = self.grouping.assignments.get(key);
+        let is_due = |it: &&Assignment| it.announced.after(REPEAT) <= now.monotonic;
+        if let Some(known) = known.filter(is_due)
+            && self.has_hind_decider()
+            && !self.has_listed(known)
+        {
+            let renewed = assignment(known.queue.clone(), known.decided_in, now);
+            let grouping = &mut self.grouping;
+            grouping.assignments.insert(key.clone(), renewed);
+            Proposal::new(key, queue).send(cx, pages, self, PROPOSAL, turn);
+        }
+    }
+
+    fn learn_decision(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        member: MemberId,
+        key: &Arc<str>,
+        queue: Arc<str>,
+        turn: &mut Turn<'_>,
+    ) {
+        self.check_decider();
+        let generation = self.members.get(&member).map_or(0, |it| it.generation);
+        self.grouping.decider = Some((member, generation, turn.now.monotonic));
+        let decided_in = Some(self.grouping.epoch);
+        self.insert_assignment(
+            cx,
+            pages,
+            key,
+            assignment(queue, decided_in, turn.now),
+            turn,
+        );
+        while let Some(client) = self.grouping.waiting.pop_for(key) {
+            cx.end_job(Some(client), turn);
+        }
+    }
+
+    /// Makes all decisions mere proposals if the link to the decider is a new one.
+    pub(crate) fn check_decider(&mut self) {
+        let (members, grouping) = (&self.members, &mut self.grouping);
+        if let Some((member, generation, _)) = &mut grouping.decider
+            && let Some(member) = members
+                .get(member)
+                .filter(|it| it.generation != *generation)
+        {
+            *generation = member.generation;
+            grouping.epoch += 1;
+        }
+    }
+
+    /// Assigns a group to a queue: for good on the deciding node, and on any other until the response arrives.
+    pub(crate) fn propose(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &Arc<str>,
+        queue: Arc<str>,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut decided_in = None;
+        if is_decider(&cx.settings) {
+            decided_in = Some(self.grouping.epoch);
+            let entry = ClusterEntry {
+                id: SettingId(cx.new_id(turn)),
+                table: Table::Groups,
+                key: key.clone(),
+                time: turn.now.wall,
+                value: queue.clone(),
+            };
+            cx.commit(None, &[Record::ClusterEntry(entry)], true, turn);
+        } else {
+            Proposal::new(key, &queue).send(cx, pages, self, PROPOSAL, turn);
+        }
+        self.insert_assignment(
+            cx,
+            pages,
+            key,
+            assignment(queue, decided_in, turn.now),
+            turn,
+        );
+    }
+
+    /// Records a use of an assignment. A `REMOTE` handler repeats a proposal that is unanswered, and one that its `group-timeout` has
+    /// passed over, so that the decider sees the group in use.
+    pub(crate) fn use_assignment(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) {
+        let handler = cx.settings.cluster.grouping.as_ref();
+        let grouping = &mut self.grouping;
+        grouping.assignments.touch(key, turn.now.wall);
+        let Some((handler, known)) = handler
+            .filter(|it| !it.is_local)
+            .zip(grouping.assignments.get(key))
+        else {
+            return;
+        };
+        let period = match known.decided_in == Some(grouping.epoch) {
+            true => handler.group_timeout,
+            false => Some(REPEAT),
+        };
+        if period.is_some_and(|it| known.announced.after(it) <= turn.now.monotonic) {
+            let renewed = assignment(known.queue.clone(), known.decided_in, turn.now);
+            let queue = renewed.queue.clone();
+            grouping.assignments.insert(key.clone(), renewed);
+            Proposal::new(key, &queue).send(cx, pages, self, PROPOSAL, turn);
+        }
+    }
+
+    fn insert_assignment(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &Arc<str>,
+        assignment: Assignment,
+        turn: &mut Turn<'_>,
+    ) {
+        cx.spend(ASSIGNMENT);
+        while self.grouping.assignments.bytes() >= BYTES_MAX
+            && let Some((_, oldest)) = self.grouping.assignments.least_recently_used()
+        {
+            self.expire_assignment(cx, pages, &oldest, turn);
+        }
+        self.grouping.assignments.insert(key.clone(), assignment);
+    }
+
+    /// Withdraws an assignment on all nodes.
+    pub(crate) fn withdraw_assignment(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(queue) = self.forget_assignment(cx, key, turn) {
+            Proposal::new(key, &queue).send(cx, pages, self, UNPROPOSAL, turn);
+        }
+    }
+
+    /// Ends an assignment that is no longer needed here. Only the decider ends it for the other nodes, too.
+    fn expire_assignment(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        key: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        match is_decider(&cx.settings) {
+            true => self.withdraw_assignment(cx, pages, key, turn),
+            false => drop(self.forget_assignment(cx, key, turn)),
+        }
+    }
+
+    /// Removes an assignment from this node, and returns its queue's cluster name.
+    fn forget_assignment(
+        &mut self,
+        cx: &mut Context,
+        key: &str,
+        turn: &mut Turn<'_>,
+    ) -> Option<Arc<str>> {
+        cx.spend(ASSIGNMENT);
+        let stored = cx.state.cluster_entries().of(Table::Groups).get(key);
+        let removal = stored.map(|it| Record::SettingRemoved(it.id));
+        cx.commit(None, removal.as_slice(), true, turn);
+        let name = self.grouping.assignments.remove(key)?.queue;
+        let local = name
+            .strip_suffix(&*cx.node_id)
+            .and_then(|it| cx.state.queues.named(it));
+        // With messages left, another consumer could overtake the group's present one.
+        if let Some(queue) = local.filter(|it| it.is_empty())
+            && let Some(group) = key.strip_suffix(&**routing_name(queue))
+            && let Some(group) = group.strip_suffix('.')
+            && let id = queue.id()
+            && let Some(queue) = cx.state.queues.get_mut(id)
+        {
+            queue.reset_group(group);
+        }
+        Some(name)
+    }
+
+    /// Notes that a local queue is about to be deleted.
+    pub(crate) fn note_deleted_local_queue(&mut self, cx: &Context, id: QueueId) {
+        let has_groups = self.grouping.assignments.count() > 0;
+        if let Some(queue) = cx.state.queues.get(id).filter(|_| has_groups) {
+            self.note_deleted_queue(&cluster_name(cx, queue));
+        }
+    }
+
+    /// Notes that the queue with this cluster name no longer exists, which frees its groups.
+    pub(crate) fn note_deleted_queue(&mut self, cluster_name: &Arc<str>) {
+        let grouping = &mut self.grouping;
+        if grouping.assignments.first_of(cluster_name).is_some() {
+            grouping.deleted.insert(cluster_name.clone());
+        }
+    }
+
+    /// When [`Cluster::expire_groups`] must be called.
+    pub(crate) fn grouping_deadline(&self, now: Now) -> Option<Instant> {
+        let grouping = &self.grouping;
+        if !grouping.deleted.is_empty() {
+            return Some(now.monotonic);
+        }
+        let wait = grouping.waiting.deadline();
+        wait.into_iter().chain(grouping.reaper_due).min()
+    }
+
+    /// Lets waiting sends try again, and frees the groups of deleted queues and those beyond `group-timeout`.
+    pub(crate) fn expire_groups(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let now = turn.now;
+        while let Some(client) = self.grouping.waiting.pop_due(now.monotonic) {
+            cx.end_job(Some(client), turn);
+        }
+        while !cx.is_exhausted()
+            && let Some(queue) = self.grouping.deleted.first()
+        {
+            match self.grouping.assignments.first_of(queue) {
+                Some(key) => self.expire_assignment(cx, pages, &key, turn),
+                None => drop(self.grouping.deleted.pop_first()),
+            }
+        }
+        let is_due = self
+            .grouping
+            .reaper_due
+            .is_some_and(|at| at <= now.monotonic);
+        let Some(handler) = cx.settings.cluster.grouping.as_ref().filter(|_| is_due) else {
+            return;
+        };
+        let (timeout, period) = (handler.group_timeout, handler.reaper_period);
+        while let Some((used, key)) = self.grouping.assignments.least_recently_used()
+            && timeout.is_some_and(|it| Duration::from_millis(now.wall.saturating_sub(used)) > it)
+        {
+            if cx.is_exhausted() {
+                return;
+            }
+            self.withdraw_assignment(cx, pages, &key, turn);
+        }
+        self.grouping.reaper_due = Some(now.monotonic.after(period));
+    }
+}
+
+fn assignment(queue: Arc<str>, decided_in: Option<u64>, now: Now) -> Assignment {
+    Assignment {
+        queue,
+        decided_in,
+        announced: now.monotonic,
+        used: now.wall,
+    }
+}

@@ -1,0 +1,388 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Tells the members of this node's bindings and consumers.
+//!
+//! A member subscribes with a temporary queue on the notification address, and then calls `sendQueueInfoToQueue`. Its
+//! notifications are put straight on that queue, in memory. Routing them would let diverts, paging, expiry settings or a full
+//! address drop or reorder them, and the member would then route wrongly until it reconnects.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::advisory;
+use hind_model::event::Event;
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
+use smallvec::SmallVec;
+
+use super::Cluster;
+use super::feed::{Feed, ListPosition};
+use super::notification::{
+    Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CONSUMER_CREATED, Lifetime,
+    RESET, RESET_COMPLETE, TYPE,
+};
+use crate::context::Context;
+use crate::paging::PageStore;
+use crate::queue::Queue;
+use crate::queue::consumer::Consumer;
+use crate::retained::RESERVED;
+use crate::routed::Routed;
+use crate::settings::ClusteredSettings;
+use crate::state::State;
+use crate::turn::Turn;
+
+/// The list pauses while this many notifications wait on a feed's queue.
+const LIST_WINDOW: usize = 4_096;
+/// The connection of a member is closed when this many notifications wait for it. It gets a new list when it reconnects.
+const BACKLOG_MAX: usize = 262_144;
+/// The [work](crate::work) of filtering and enqueuing a notification for one feed.
+pub(crate) const NOTIFICATION: u64 = 8;
+/// The work of building a notification of a list, which no other feed shares.
+const LIST_ENTRY: u64 = 20;
+
+/// The queues of the feeds that get a notification.
+pub(crate) type Recipients = SmallVec<[QueueId; 8]>;
+
+/// Whether the queues of an address are shared in the cluster. The broker's own addresses exist on each node by themselves.
+pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
+    let management = &settings.management;
+    let own: [&str; 5] = [
+        &settings.cluster.internal_prefix,
+        &management.address,
+        &management.notification_address,
+        advisory::PREFIX,
+        RESERVED,
+    ];
+    !own.iter()
+        .any(|own| !own.is_empty() && address.starts_with(own))
+}
+
+/// The address of an anycast queue, and the name of a multicast one.
+pub(crate) fn routing_name(queue: &Queue) -> &Arc<str> {
+    match queue.routing() {
+        RoutingType::Anycast => queue.address_name(),
+        RoutingType::Multicast => queue.name(),
+    }
+}
+
+/// The name of a local queue in the cluster.
+pub(crate) fn cluster_name(cx: &Context, queue: &Queue) -> Arc<str> {
+    [&**queue.name(), &*cx.node_id].concat().into()
+}
+
+impl Cluster {
+    /// What the members are told of a local queue; `None` if it is not shared, or there is no feed.
+    pub(crate) fn announcement_of(&self, cx: &Context, id: QueueId) -> Option<Announcement> {
+        if self.feeds.is_empty() {
+            return None;
+        }
+        let queue = cx.state.queues.get(id);
+        let queue = queue.filter(|queue| is_announced(&cx.settings, queue.address_name()))?;
+        let lifetime = match cx.state.addresses.get(queue.address_id())?.record.temporary {
+            _ if queue.is_durable() => Lifetime::Durable,
+            true => Lifetime::Temporary,
+            false => Lifetime::NonDurable,
+        };
+        Some(Announcement {
+            address: queue.address_name().clone(),
+            cluster_name: cluster_name(cx, queue),
+            routing_name: routing_name(queue).clone(),
+            filter: queue.record().filter.clone(),
+            id: id.0,
+            distance: 0,
+            routing: Some(queue.routing()),
+            lifetime: Some(lifetime),
+        })
+    }
+
+    /// Tells the members that the filter, routing type or durability of a local queue may have changed.
+    pub(crate) fn announce_update(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        self.note_local_change(id, false);
+        self.announce_queue(cx, pages, id, BINDING_UPDATED, turn);
+    }
+
+    /// Tells the members that a local queue was added or updated.
+    pub(crate) fn announce_queue(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: QueueId,
+        kind: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(announced) = self.announcement_of(cx, id) {
+            let to = self.followers(ListPosition::Local(id), 0);
+            self.send_to_feeds(cx, pages, &to, kind, announced.binding_properties(), turn);
+        }
+    }
+
+    /// Tells the members that a local queue was deleted, after the record of that: they must not stop routing to a queue that
+    /// returns after a crash. `announced` is from before the deletion.
+    pub(crate) fn announce_removal(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: QueueId,
+        announced: Option<Announcement>,
+        turn: &mut Turn<'_>,
+    ) {
+        self.feeds.retain(|feed| feed.queue != id);
+        if let Some(announced) = announced {
+            let to = self.followers(ListPosition::Local(id), 0);
+            self.send_to_feeds(
+                cx,
+                pages,
+                &to,
+                BINDING_REMOVED,
+                announced.binding_properties(),
+                turn,
+            );
+        }
+    }
+
+    /// Tells the members that a consumer of a local queue was created or closed. `selector` is empty for none.
+    pub(crate) fn announce_consumer(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        queue: QueueId,
+        kind: &str,
+        selector: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(announced) = self.announcement_of(cx, queue) {
+            let to = self.followers(ListPosition::Local(queue), 0);
+            self.send_to_feeds(
+                cx,
+                pages,
+                &to,
+                kind,
+                announced.consumer_properties(selector),
+                turn,
+            );
+        }
+    }
+
+    /// Sends a notification that is about no binding to every member whose filter takes it. That needs the properties
+    /// `_AMQ_Address` and `_AMQ_Distance`.
+    pub(crate) fn notify_members(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        kind: &str,
+        properties: PropertiesBuilder,
+        turn: &mut Turn<'_>,
+    ) {
+        let to = self.followers(ListPosition::START, 0);
+        self.send_to_feeds(cx, pages, &to, kind, properties, turn);
+    }
+
+    /// Starts the list of all bindings and consumers on a queue (`sendQueueInfoToQueue`).
+    pub(crate) fn begin_list(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        // With security disabled, a member is known only by the name of its queue.
+        let queue = cx.state.queues.get(id);
+        if queue.is_some_and(|it| it.name().starts_with("notif.")) {
+            reserve_for_feed(cx, id);
+        }
+        let Some(queue) = cx.state.queues.get(id) else {
+            return;
+        };
+        let feed = Feed::new(id, &queue.record().filter, queue.is_unroutable());
+        self.feeds.retain(|feed| feed.queue != id);
+        self.feeds.push(feed);
+        send_mark(cx, pages, id, RESET, turn);
+    }
+
+    /// The index of a feed whose list can continue.
+    fn next_to_list(&self, state: &State) -> Option<usize> {
+        self.feeds.iter().position(|feed| {
+            let queue = || state.queues.get(feed.queue);
+            feed.position != ListPosition::End && queue().is_some_and(|it| it.len() < LIST_WINDOW)
+        })
+    }
+
+    /// Whether [`Cluster::continue_lists`] has work.
+    pub(crate) fn can_list(&self, state: &State) -> bool {
+        self.next_to_list(state).is_some()
+    }
+
+    /// Continues the lists until they or the work budget end.
+    pub(crate) fn continue_lists(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        while !cx.is_exhausted()
+            && let Some(index) = self.next_to_list(&cx.state)
+        {
+            cx.spend(1);
+            let position = self.next_position(&cx.state, &self.feeds[index]);
+            let feed = &mut self.feeds[index];
+            feed.position = position;
+            let (queue, follows_changes) = (feed.queue, feed.follows_changes);
+            if let Some((announced, selectors)) = self.list_entry(cx, position) {
+                cx.spend(LIST_ENTRY);
+                let to = [queue];
+                self.send_to_feeds(
+                    cx,
+                    pages,
+                    &to,
+                    BINDING_ADDED,
+                    announced.binding_properties(),
+                    turn,
+                );
+                for selector in selectors {
+                    let properties = announced.consumer_properties(&selector);
+                    self.send_to_feeds(cx, pages, &to, CONSUMER_CREATED, properties, turn);
+                }
+            } else if position == ListPosition::End {
+                send_mark(cx, pages, queue, RESET_COMPLETE, turn);
+                if !follows_changes {
+                    self.feeds.retain(|feed| feed.queue != queue);
+                }
+            }
+        }
+    }
+
+    fn next_position(&self, state: &State, feed: &Feed) -> ListPosition {
+        let remote = |after| match self.bindings.next_after(after) {
+            Some(binding) if feed.max_hops > 1 => ListPosition::Remote(binding.id),
+            _ => ListPosition::End,
+        };
+        match feed.position {
+            ListPosition::Local(after) => match state.queues.next_after(after) {
+                Some(queue) => ListPosition::Local(queue.id()),
+                None => remote(QueueId(0)),
+            },
+            ListPosition::Remote(after) => remote(after),
+            ListPosition::End => ListPosition::End,
+        }
+    }
+
+    /// The binding at a position and the selectors of its consumers, if the list includes it.
+    fn list_entry(
+        &self,
+        cx: &Context,
+        position: ListPosition,
+    ) -> Option<(Announcement, Vec<Arc<str>>)> {
+        match position {
+            ListPosition::Local(id) => {
+                let announced = self.announcement_of(cx, id)?;
+                let consumers = cx.state.queues.get(id)?.consumers().iter();
+                // As in Artemis, a bridge is not announced.
+                let consumers = consumers.filter(|(key, _)| !cx.is_outgoing(key.0));
+                Some((
+                    announced,
+                    consumers.map(|(_, it)| selector_of(it)).collect(),
+                ))
+            }
+            ListPosition::Remote(id) => {
+                let bindings = &self.bindings;
+                let binding = bindings.get(id).filter(|it| bindings.is_nearest(it))?;
+                Some((binding.passed_on(), binding.consumers.selectors().collect()))
+            }
+            ListPosition::End => None,
+        }
+    }
+
+    /// The queues of the feeds that follow the binding at this position and distance.
+    pub(crate) fn followers(&self, position: ListPosition, distance: u32) -> Recipients {
+        let feeds = self.feeds.iter();
+        let feeds = feeds.filter(|feed| feed.follows(position, distance));
+        feeds.map(|feed| feed.queue).collect()
+    }
+
+    /// Puts a notification on those of the queues whose filter takes it.
+    pub(crate) fn send_to_feeds(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        queues: &[QueueId],
+        kind: &str,
+        mut properties: PropertiesBuilder,
+        turn: &mut Turn<'_>,
+    ) {
+        if queues.is_empty() {
+            return;
+        }
+        properties.push(TYPE, Value::Text(kind));
+        let message = new_message(cx, properties, turn);
+        for id in queues {
+            cx.spend(NOTIFICATION);
+            let Some(queue) = cx.state.queues.get(*id) else {
+                continue;
+            };
+            if queue.len() >= BACKLOG_MAX {
+                let owner = queue.owner().map(|owner| (owner, Event::Stopping));
+                turn.events.extend(owner);
+                self.feeds.retain(|feed| feed.queue != *id);
+            } else if queue.filter().is_none_or(|it| it.matches(&*message)) {
+                Routed::in_memory(message.clone(), *id, false).enqueue(cx, pages, None, turn);
+            }
+        }
+    }
+}
+
+/// Makes a member's new queue on the notification address one that only its feed writes to, without the queue defaults of
+/// the address settings.
+pub(crate) fn reserve_for_feed(cx: &mut Context, id: QueueId) {
+    let notifications = &cx.settings.management.notification_address;
+    let queue = cx.state.queues.get_mut(id);
+    let Some(queue) = queue.filter(|it| !it.is_durable() && *it.address_name() == *notifications)
+    else {
+        return;
+    };
+    queue.close_to_routing();
+    let mut record = queue.record().clone();
+    record.options = QueueOptions::default().to_record();
+    cx.state.put_queue(record, false);
+}
+
+/// The text of a consumer's selector; empty for none.
+pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
+    let selector = consumer.selector.as_ref();
+    selector.map(|it| it.text().into()).unwrap_or_default()
+}
+
+/// Puts the message that begins or ends a list on a queue, whatever its filter.
+fn send_mark(
+    cx: &mut Context,
+    pages: &mut PageStore,
+    queue: QueueId,
+    mark: &str,
+    turn: &mut Turn<'_>,
+) {
+    let mut properties = PropertiesBuilder::default();
+    properties.push(mark, Value::Boolean(true));
+    let message = new_message(cx, properties, turn);
+    Routed::in_memory(message, queue, false).enqueue(cx, pages, None, turn);
+}
+
+fn new_message(
+    cx: &mut Context,
+    properties: PropertiesBuilder,
+    turn: &mut Turn<'_>,
+) -> Arc<Message> {
+    let address = cx.settings.management.notification_address.clone();
+    let mut message = Message::new(address, Kind::Default, Bytes::new());
+    message.id = MessageId(cx.new_id(turn));
+    message.durable = false;
+    message.priority = 0;
+    message.timestamp = turn.now.wall;
+    message.properties = properties.finish();
+    message.into()
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Keeps remote bindings in the journal, so that a node which has just started routes to them before it hears from their
+//! members.
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::QueueId;
+use hind_model::selector::Selector;
+
+use super::Cluster;
+use super::binding::{RemoteBinding, RemoteConsumers};
+use super::notification::{Announcement, Lifetime};
+use crate::context::Context;
+use crate::settings::ClusteredSettings;
+use crate::storage::record::{Record, RemoteBindingRecord};
+use crate::turn::Turn;
+
+/// The [work](crate::work) of building and encoding a binding's record.
+const RECORD: u64 = 12;
+
+/// Whether a message could be lost if the binding were unknown after a restart: it may be a durable subscription, or
+/// messages from a third node may name it. An anycast message of a local producer stays on this node instead, unless
+/// a grouping handler has assigned its group to that queue.
+fn must_be_stored(settings: &ClusteredSettings, announced: &Announcement) -> bool {
+    let mut connections = settings.cluster.connections.iter();
+    announced.lifetime.is_none_or(|it| it == Lifetime::Durable)
+        && (announced.routing != Some(RoutingType::Anycast)
+            || settings.cluster.grouping.is_some()
+            || connections.any(|it| it.max_hops > 1))
+}
+
+impl Cluster {
+    /// Brings the journal up to date with a binding that was added, changed or removed. With `again`, an unchanged record is
+    /// written, too.
+    pub(crate) fn store_binding(
+        &self,
+        cx: &mut Context,
+        id: QueueId,
+        again: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let binding = self.bindings.get(id);
+        let binding = binding.filter(|it| must_be_stored(&cx.settings, &it.announced));
+        let wanted = binding.and_then(|binding| {
+            let (member, announced) = (self.member_of(binding)?, binding.announced.clone());
+            Some(RemoteBindingRecord {
+                id,
+                remote_id: announced.id,
+                distance: announced.distance,
+                routing: announced.routing,
+                is_durable: announced.lifetime == Some(Lifetime::Durable),
+                member: member.queue_name.clone(),
+                address: announced.address,
+                cluster_name: announced.cluster_name,
+                routing_name: announced.routing_name,
+                filter: announced.filter,
+            })
+        });
+        let stored = cx.state.remote_bindings().get(id);
+        if wanted.as_ref() != stored || again && stored.is_some() {
+            cx.spend(RECORD);
+            let record = wanted.map_or(Record::RemoteBindingRemoved(id), Record::RemoteBinding);
+            cx.commit(None, &[record], true, turn);
+        }
+    }
+
+    /// After recovery: restores the stored bindings of the members, and removes the others from the journal.
+    pub(crate) fn restore_bindings(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        for record in Vec::from_iter(cx.state.remote_bindings().iter().cloned()) {
+            let id = record.id;
+            if self.restore_binding(&cx.settings, record).is_none() {
+                self.store_binding(cx, id, false, turn);
+            }
+        }
+    }
+
+    fn restore_binding(
+        &mut self,
+        settings: &ClusteredSettings,
+        record: RemoteBindingRecord,
+    ) -> Option<()> {
+        let announced = Announcement {
+            address: record.address,
+            cluster_name: record.cluster_name,
+            routing_name: record.routing_name,
+            filter: record.filter,
+            id: record.remote_id,
+            distance: record.distance,
+            routing: record.routing,
+            lifetime: record.is_durable.then_some(Lifetime::Durable),
+        };
+        let mut members = self.members.iter_mut();
+        let (member_id, member) = members.find(|(_, it)| it.queue_name == record.member)?;
+        let connections = &settings.cluster.connections;
+        let bindings = &mut self.bindings;
+        if announced.distance >= connections.get(member.connection)?.max_hops
+            || bindings.find(*member_id, &announced.cluster_name).is_some()
+        {
+            return None;
+        }
+        bindings.insert(Box::new(RemoteBinding {
+            id: record.id,
+            member: *member_id,
+            filter: Selector::parse(&announced.filter).ok()?,
+            announced,
+            consumers: RemoteConsumers::default(),
+            generation: member.generation,
+        }));
+        member.bindings += 1;
+        member.confirmed += 1;
+        Some(())
+    }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Moves a queue's [page cursor](super::page_cursor::PageCursor) as its reads begin and end.
+
+use std::collections::BTreeSet;
+use std::collections::btree_map::Entry;
+use std::time::Duration;
+
+use hind_model::id::{MessageId, PageId};
+use hind_model::time::Instant;
+
+use super::Queue;
+use super::depage_limit::Window;
+use super::page_cursor::{Place, Purpose};
+
+impl Queue {
+    /// Records a read from `place`, and returns its minimum length.
+    pub(crate) fn begin_read(&mut self, purpose: Purpose, place: Place) -> u64 {
+        self.cursor.reading = Some(purpose);
+        match purpose {
+            Purpose::Next => self.read_up_to(place),
+            Purpose::Search => self.cursor.search = place,
+            Purpose::Due => self.cursor.due = place,
+        }
+        self.cursor.at_least
+    }
+
+    /// Ends the read, and returns the position at which it began.
+    pub(crate) fn end_read(&mut self, purpose: Purpose) -> Place {
+        self.cursor.reading = None;
+        match purpose {
+            Purpose::Next => self.cursor.next,
+            Purpose::Search => self.cursor.search,
+            Purpose::Due => self.cursor.due,
+        }
+    }
+
+    /// Sets the minimum length of the next read, so that it contains a whole message.
+    pub(crate) fn read_at_least(&mut self, bytes: u64) {
+        self.cursor.at_least = bytes;
+    }
+
+    /// Moves the search, and the consumers that search at `from`, to `to`.
+    pub(crate) fn advance_search(&mut self, from: Place, to: Place, window: Window) {
+        self.cursor.search = to;
+        self.searched(from, to, window);
+    }
+
+    /// Starts to look for due messages in the page of `place`, unless that has begun.
+    pub(crate) fn begin_due_page(&mut self, place: Place) {
+        if self.cursor.due.page != place.page {
+            // The read determines when the page is due next.
+            self.cursor.behind.insert(place.page, u64::MAX);
+            self.cursor.crowded.remove(&place.page);
+            self.cursor.due = place;
+        }
+    }
+
+    /// Moves the read for due messages; `None` at the end of its page.
+    pub(crate) fn advance_due(&mut self, to: Option<Place>) {
+        self.cursor.due = to.unwrap_or_default();
+    }
+
+    /// Records that a page holds a message that is due at `at`.
+    pub(crate) fn leave_in_page(&mut self, page: PageId, at: u64) {
+        let earliest = self.cursor.behind.entry(page).or_insert(at);
+        *earliest = at.min(*earliest);
+    }
+
+    /// Makes a page with expired messages due. Returns false if the queue knows already when the page is due.
+    pub(crate) fn scan_for_expiry(&mut self, page: PageId, wall: u64) -> bool {
+        let Entry::Vacant(unknown) = self.cursor.behind.entry(page) else {
+            return false;
+        };
+        unknown.insert(wall);
+        true
+    }
+
+    /// Lets the expiry scan examine a page again, because it may have changed since the last scan.
+    pub(crate) fn rescan_for_expiry(&mut self, page: PageId) {
+        if self.cursor.behind.get(&page) == Some(&u64::MAX) {
+            self.cursor.behind.remove(&page);
+        }
+    }
+
+    /// Marks a page whose due messages must wait for capacity in the depage window.
+    pub(crate) fn wait_for_capacity(&mut self, page: PageId) {
+        self.cursor.crowded.insert(page);
+    }
+
+    /// Forgets a deleted page.
+    pub(crate) fn forget_page(&mut self, page: PageId) {
+        self.cursor.behind.remove(&page);
+        self.cursor.crowded.remove(&page);
+        if self.cursor.due.page == page {
+            self.cursor.due = Place::default();
+        }
+    }
+
+    /// Takes the unpaged messages that were held behind pages and are older than `message`.
+    pub(crate) fn take_held_before(&mut self, message: MessageId) -> BTreeSet<MessageId> {
+        if self.cursor.after.is_empty() {
+            return BTreeSet::new();
+        }
+        let later = self.cursor.after.split_off(&message);
+        std::mem::replace(&mut self.cursor.after, later)
+    }
+
+    /// Asks for the pages to be read again, and hides the messages from `first` on until the read reaches them.
+    pub(crate) fn request_restart(&mut self, first: MessageId) {
+        self.cursor.read_before = Some(first);
+        self.cursor.must_restart = true;
+    }
+
+    /// Carries out a [requested restart](Queue::request_restart), between two reads.
+    pub(crate) fn restart_if_requested(&mut self) {
+        if std::mem::take(&mut self.cursor.must_restart) {
+            self.cursor.next = Place::default();
+        }
+    }
+
+    /// Lets consumers see the messages up to `message`, or all. Returns false unless a restarted read is in progress.
+    pub(crate) fn reveal_up_to(&mut self, message: Option<MessageId>) -> bool {
+        let is_restarted = self.cursor.read_before.is_some() && !self.cursor.must_restart;
+        if is_restarted {
+            self.cursor.read_before = message.map(|message| MessageId(message.0 + 1));
+        }
+        is_restarted
+    }
+
+    /// Whether to warn now that a consumer starves while depaged messages fill the window: at most once in `period`.
+    pub(crate) fn take_starvation_warning(&mut self, now: Instant, period: Duration) -> bool {
+        let is_recent = self
+            .cursor
+            .held_warned
+            .is_some_and(|at| now.since(at) < period);
+        let is_due = self.is_starved() && !is_recent && self.cursor.in_memory.messages > 0;
+        if is_due {
+            self.cursor.held_warned = Some(now);
+        }
+        is_due
+    }
+}

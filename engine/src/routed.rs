@@ -1,0 +1,373 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The result of routing a message: its journalled, volatile and paged queues, and putting it on them.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::message::{Message, Value, properties};
+use smallvec::SmallVec;
+
+use crate::context::Context;
+use crate::gate::Held;
+use crate::paging::PageStore;
+use crate::paging::store::page_for;
+use crate::queue::Queue;
+use crate::settings::ClusteredSettings;
+use crate::state::{Queues, State};
+use crate::storage::Position;
+use crate::storage::record::{
+    DuplicateIdRecord, MessageRecord, PagePlace, PagedRecord, Record, Route,
+};
+use crate::turn::{Turn, Unit};
+
+/// Direct delivery stops at this many events in one turn, and messages are queued instead: a thousand messages for a
+/// thousand subscribers would be a million events.
+const DIRECT_EVENTS_MAX: usize = 65_536;
+
+/// A message with its id and its queues, before it is stored or enqueued.
+#[derive(Debug)]
+pub(crate) struct Routed {
+    pub message: Arc<Message>,
+    /// Queues for which the message is journalled.
+    pub logged: SmallVec<[QueueId; 1]>,
+    /// Queues for which it is kept in memory only.
+    pub volatile: SmallVec<[QueueId; 1]>,
+    /// Queues that receive it through a page, grouped by address.
+    pub paged: Vec<PagedTo>,
+    pub scheduled: u64,
+    pub duplicate: Option<SeenId>,
+    /// The copies made by diverts, and those for other nodes.
+    pub diverted: Vec<Routed>,
+}
+
+/// The duplicate id that a message adds to the cache of its address.
+#[derive(Debug)]
+pub(crate) struct SeenId {
+    pub record: DuplicateIdRecord,
+    /// `persist-id-cache`. Otherwise it is cached in memory only.
+    pub is_journalled: bool,
+}
+
+/// The queues selected for a message, before those of paging addresses are split off.
+#[derive(Debug, Default)]
+pub(crate) struct Chosen {
+    /// Queues for which the message is journalled.
+    pub logged: SmallVec<[QueueId; 1]>,
+    /// Queues for which it is kept in memory only.
+    pub volatile: SmallVec<[QueueId; 1]>,
+    /// The distinct addresses of these queues.
+    addresses: SmallVec<[AddressId; 2]>,
+}
+
+impl Chosen {
+    /// Adds a queue.
+    pub fn add(&mut self, queue: &Queue, message: &Message) {
+        self.push(queue.id(), queue.address_id(), queue.logs(message));
+    }
+
+    /// Adds a queue of `address`, for which the message is journalled or not.
+    pub fn push(&mut self, queue: QueueId, address: AddressId, is_logged: bool) {
+        match is_logged {
+            true => self.logged.push(queue),
+            false => self.volatile.push(queue),
+        }
+        if !self.addresses.contains(&address) {
+            self.addresses.push(address);
+        }
+    }
+
+    /// Removes the queues in `unwanted`, which is sorted.
+    pub fn remove(&mut self, unwanted: &[QueueId], queues: &Queues) {
+        self.logged.retain(|id| unwanted.binary_search(id).is_err());
+        self.volatile
+            .retain(|id| unwanted.binary_search(id).is_err());
+        let left = self.logged.iter().chain(&self.volatile);
+        let left = left.filter_map(|id| queues.get(*id));
+        self.addresses
+            .retain(|address| left.clone().any(|it| it.address_id() == *address));
+    }
+
+    /// Whether no queue was selected.
+    pub fn is_empty(&self) -> bool {
+        self.addresses.is_empty()
+    }
+
+    /// Moves the queues of paging addresses out of `chosen`, and allocates a place in a page for each such address.
+    pub(crate) fn take_paged(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> Vec<PagedTo> {
+        let mut paged = Vec::new();
+        for address in std::mem::take(&mut self.addresses) {
+            let Some(place) = page_for(cx, address, turn) else {
+                continue;
+            };
+            let queues = &cx.state.queues;
+            let elsewhere = |id: &QueueId| {
+                let queue = queues.get(*id);
+                queue.is_none_or(|queue| queue.address_id() != address)
+            };
+            let take = |from: &mut SmallVec<[QueueId; 1]>| {
+                let (left, taken) = from.drain(..).partition(elsewhere);
+                *from = left;
+                taken
+            };
+            paged.push(PagedTo {
+                place,
+                address,
+                logged: take(&mut self.logged),
+                volatile: take(&mut self.volatile),
+            });
+        }
+        paged
+    }
+}
+
+/// The place of a message in a page of one address, and the queues that read it from there.
+#[derive(Clone, Debug)]
+pub(crate) struct PagedTo {
+    /// The page and the index in it.
+    pub place: PagePlace,
+    /// The paging address.
+    pub address: AddressId,
+    /// Queues for which the message is journalled: both are durable.
+    pub logged: SmallVec<[QueueId; 1]>,
+    /// The other queues.
+    pub volatile: SmallVec<[QueueId; 1]>,
+}
+
+impl Routed {
+    /// A message for one queue, kept in memory even if the address is paging.
+    pub(crate) fn in_memory(message: impl Into<Arc<Message>>, queue: QueueId, logs: bool) -> Self {
+        Self {
+            message: message.into(),
+            logged: logs.then_some(queue).into_iter().collect(),
+            volatile: (!logs).then_some(queue).into_iter().collect(),
+            paged: Vec::new(),
+            scheduled: 0,
+            duplicate: None,
+            diverted: Vec::new(),
+        }
+    }
+
+    /// Appends the records that make it durable.
+    pub fn records(&self, unit: &mut Unit) {
+        if let Some(seen) = self.duplicate.as_ref().filter(|it| it.is_journalled) {
+            unit.push(Record::DuplicateId(seen.record.clone()));
+        }
+        let record = |queues: &[QueueId]| MessageRecord {
+            message: self.message.clone(),
+            routes: self.routes(queues),
+        };
+        if !self.logged.is_empty() {
+            unit.push(Record::Message(record(&self.logged)));
+        }
+        for paged in self.paged.iter().filter(|paged| !paged.logged.is_empty()) {
+            unit.push(Record::Paged(PagedRecord {
+                place: paged.place,
+                address: paged.address,
+                message: record(&paged.logged),
+            }));
+        }
+        for copy in &self.diverted {
+            copy.records(unit);
+        }
+    }
+
+    /// The message for its original address with its new id, even if it was dead-lettered instead.
+    pub fn original(&self, mut sent: Arc<Message>) -> Arc<Message> {
+        if sent.address == self.message.address {
+            return self.message.clone();
+        }
+        Arc::make_mut(&mut sent).id = self.message.id;
+        sent
+    }
+
+    /// Whether any queue takes it.
+    pub fn reaches_a_queue(&self) -> bool {
+        let has_own =
+            !(self.logged.is_empty() && self.volatile.is_empty() && self.paged.is_empty());
+        has_own || self.diverted.iter().any(Self::reaches_a_queue)
+    }
+
+    fn routes(&self, queues: &[QueueId]) -> SmallVec<[Route; 1]> {
+        let route = |queue: &QueueId| Route {
+            queue: *queue,
+            count: 0,
+            scheduled: self.scheduled,
+        };
+        queues.iter().map(route).collect()
+    }
+
+    /// Adds a message to a page after its records were committed, including the routes to volatile queues. It becomes
+    /// visible once `position` is durable.
+    pub(crate) fn put_in_page(
+        &self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        from: Option<ConnectionId>,
+        paged: &PagedTo,
+        position: Position,
+        turn: &mut Turn<'_>,
+    ) {
+        let (place, address) = (paged.place, paged.address);
+        for queue in paged.logged.iter().chain(&paged.volatile) {
+            if let Some(queue) = cx.state.queues.get_mut(*queue) {
+                queue.count_paged();
+            }
+        }
+        if !paged.volatile.is_empty() {
+            let routes = self.routes(&paged.volatile);
+            cx.state
+                .pages
+                .put(place, address, &self.message, &routes, false);
+        }
+        let client = from.and_then(|from| Some((from, cx.clients.get(from)?)));
+        if let Some((from, _)) = client.filter(|(_, client)| client.no_local)
+            && let Some(page) = cx.state.pages.get_mut(place.page)
+        {
+            page.origins.set(place.index, from);
+        }
+        let visible = cx.gate.is_open(position);
+        pages.add_to_page(cx, place, visible, turn);
+        if !visible {
+            let until = cx.gate.hold(position, Held::Paged(place));
+            if let Some(from) = from {
+                cx.wait_for(from, until);
+            }
+        }
+    }
+
+    /// Completes a send after [`Routed::records`] were committed: adds the message to its pages and volatile queues, and
+    /// makes it deliverable once its producer's records are durable.
+    pub(crate) fn enqueue(
+        self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        from: Option<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) {
+        let position = match from {
+            Some(from) => cx.last_position(from),
+            None => turn.storage.appended(),
+        };
+        let id = self.message.id;
+        for paged in &self.paged {
+            self.put_in_page(cx, pages, from, paged, position, turn);
+        }
+        let mut volatile = self.volatile;
+        if self.scheduled == 0 && cx.gate.is_open(position) {
+            volatile.retain(|queue| !deliver_directly(cx, *queue, &self.message, turn));
+        }
+        for queue in &volatile {
+            cx.state.put_on(*queue, &self.message, 0, self.scheduled);
+        }
+        for queue in self.logged.into_iter().chain(volatile) {
+            if let Some(queue) = cx.state.queues.get_mut(queue) {
+                queue.set_origin(id, from.unwrap_or_default());
+            }
+            cx.enqueue(from, queue, id, position, turn.now);
+        }
+        if let Some(seen) = self.duplicate.filter(|it| !it.is_journalled) {
+            let record = Record::DuplicateId(seen.record);
+            cx.state.apply(&record, turn.storage.live());
+        }
+        for copy in self.diverted {
+            copy.enqueue(cx, pages, from, turn);
+        }
+    }
+}
+
+/// Delivers a message straight to the only consumer of an empty queue, if it can never be redelivered: it is
+/// pre-settled, or has a packet id of a session that ends with its connection, as its queue does. Returns whether it
+/// was delivered.
+pub(crate) fn deliver_directly(
+    cx: &mut Context,
+    queue: QueueId,
+    message: &Arc<Message>,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let State {
+        queues,
+        client_sessions,
+        ..
+    } = &mut cx.state;
+    let Some(queue) = queues.get_mut(queue) else {
+        return false;
+    };
+    let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
+    let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
+    // Plugins report the deliveries of dispatch.
+    let is_ready = is_ready && has_capacity && !cx.plugins.reports_deliveries();
+    let given = is_ready
+        .then(|| queue.deliver_directly(message, turn.now.wall, client_sessions))
+        .flatten();
+    let is_given = given.is_some();
+    turn.events.extend(given);
+    is_given
+}
+
+/// Assigns an id to a message and routes it to exactly these queues, without filters or diverts.
+pub(crate) fn route_onto(
+    cx: &mut Context,
+    mut message: Message,
+    queues: &[QueueId],
+    scheduled: u64,
+    turn: &mut Turn<'_>,
+) -> Routed {
+    message.id = MessageId(cx.new_id(turn));
+    let mut chosen = Chosen::default();
+    let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
+    queues.for_each(|queue| chosen.add(queue, &message));
+    Routed {
+        duplicate: duplicate_record(&cx.settings, &message),
+        paged: chosen.take_paged(cx, turn),
+        message: Arc::new(message),
+        logged: chosen.logged,
+        volatile: chosen.volatile,
+        scheduled,
+        diverted: Vec::new(),
+    }
+}
+
+/// Whether the message's duplicate id is in the cache of its address.
+pub(crate) fn is_duplicate(state: &State, message: &Message) -> bool {
+    checked_duplicate_id(message)
+        .is_some_and(|id| state.duplicates().contains(address_of(message), &id))
+}
+
+/// The message's duplicate id, if it has one that counts.
+pub(crate) fn duplicate_record(settings: &ClusteredSettings, message: &Message) -> Option<SeenId> {
+    let record = DuplicateIdRecord {
+        id: checked_duplicate_id(message)?,
+        address: address_of(message).into(),
+        sequence: message.id.0,
+    };
+    let is_journalled = settings.persist_id_cache;
+    Some(SeenId {
+        record,
+        is_journalled,
+    })
+}
+
+/// The address a message was sent to, without the queue of an FQQN.
+pub(crate) fn address_of(message: &Message) -> &str {
+    split_fqqn(&message.address).0
+}
+
+/// The duplicate id a message carries, as bytes.
+pub(crate) fn duplicate_id(message: &Message) -> Option<Bytes> {
+    if message.properties.is_empty() {
+        return None;
+    }
+    match message.properties.get(properties::DUPLICATE_ID)? {
+        Value::Bytes(bytes) => Some(Bytes::copy_from_slice(bytes)),
+        Value::Null => None,
+        other => Some(Bytes::copy_from_slice(other.to_text().as_bytes())),
+    }
+}
+
+/// The producer's duplicate id, unless a bridge has added its own. As in Artemis, only that one counts then.
+fn checked_duplicate_id(message: &Message) -> Option<Bytes> {
+    let of_bridge = || message.properties.get(properties::BRIDGE_DUPLICATE_ID);
+    duplicate_id(message).filter(|_| !matches!(of_bridge(), Some(Value::Bytes(_))))
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What other modules read of the parts that only [`State`] changes.
+
+use super::State;
+use super::cluster_entries::ClusterEntries;
+use super::duplicate_id_cache::DuplicateIdCaches;
+use super::prepared::PreparedBranches;
+use super::remote_bindings::StoredBindings;
+use crate::address::ledger::Ledger;
+use crate::retained::Retained;
+use crate::settings::ClusteredSettings;
+use crate::settings::runtime::RuntimeSettings;
+use crate::storage::record::MergedRecord;
+
+impl State {
+    /// The configuration, without the run-time settings.
+    pub(crate) fn configured(&self) -> &ClusteredSettings {
+        &self.configured
+    }
+
+    /// The settings that operators have created through management.
+    pub(crate) fn made(&self) -> &RuntimeSettings {
+        &self.made
+    }
+
+    /// The duplicate ids.
+    pub(crate) fn duplicates(&self) -> &DuplicateIdCaches {
+        &self.duplicates
+    }
+
+    /// The first id that is not reserved.
+    pub(crate) fn id_counter(&self) -> u64 {
+        self.id_counter
+    }
+
+    /// The retained messages.
+    pub(crate) fn retained(&self) -> &Retained {
+        &self.retained
+    }
+
+    /// The prepared branches, and the parts of large commits.
+    pub(crate) fn prepared(&self) -> &PreparedBranches {
+        &self.prepared
+    }
+
+    /// The stored bindings of other nodes.
+    pub(crate) fn remote_bindings(&self) -> &StoredBindings {
+        &self.remote_bindings
+    }
+
+    /// The cluster's stored entries.
+    pub(crate) fn cluster_entries(&self) -> &ClusterEntries {
+        &self.cluster_entries
+    }
+
+    /// The progress of the last merge.
+    pub(crate) fn merged(&self) -> Option<&MergedRecord> {
+        self.merged.as_ref()
+    }
+
+    /// The memory of the depaged messages.
+    pub(crate) fn depaged_memory(&self) -> Ledger {
+        self.from_pages
+    }
+}
