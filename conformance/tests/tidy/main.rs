@@ -146,7 +146,10 @@ fn files_stay_short() {
 #[test]
 fn types_stay_small() {
     let sizes = type_sizes::measure(&files());
-    eprintln!("Lines of methods:\n{}", type_sizes::largest(&sizes, 20));
+    eprintln!(
+        "Lines of methods and of free functions:\n{}",
+        type_sizes::largest(&sizes, 20)
+    );
     report(
         &ratchet::findings("type_sizes.txt", TYPE_LINES_MAX, &sizes),
         "Move a subsystem's state and methods into a struct of its own.",

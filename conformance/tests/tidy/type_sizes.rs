@@ -1,12 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The size of a type: the lines of its `impl` blocks, in however many files they are.
+//! The size of a type: the lines of its `impl` blocks, in however many files they are, and of the free functions that
+//! take it as `&mut`. Such a function can change the type as a method can.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use crate::layers::{absolute, module_of};
-use crate::source::{Source, identifier};
+use crate::source::{Source, identifier, is_name};
 use crate::tree::{File, live_sources};
+
+/// Buffers that every handler appends its output to. They have no invariant, so only their methods count.
+const OUTPUTS: &[&str] = &["engine::Turn"];
 
 /// The lines of each type outside test code.
 ///
@@ -32,14 +37,26 @@ pub fn measure(files: &[File]) -> BTreeMap<String, usize> {
 
     let mut sizes = BTreeMap::new();
     for (package, file, source) in &sources {
-        for (path, lines) in impl_blocks(source) {
+        let key_of = |path: &str| {
             let name = path.rsplit("::").next().unwrap_or_default();
-            let module = match definitions.get(&(*package, name.to_owned())) {
-                Some(modules) if modules.len() > 1 => defining_module(modules, file, source, &path),
+            let modules = definitions.get(&(*package, name.to_owned()));
+            let module = match modules {
+                Some(modules) if modules.len() > 1 => defining_module(modules, file, source, path),
                 _ => &[],
             };
             let key = [&[*package], module, &[name]].concat().join("::");
-            *sizes.entry(key).or_default() += lines;
+            (key, modules.is_some())
+        };
+        let blocks = impl_blocks(source);
+        for (path, body) in &blocks {
+            let line_breaks = source.code[body.clone()].matches('\n').count();
+            *sizes.entry(key_of(path).0).or_default() += line_breaks.saturating_sub(1);
+        }
+        for (path, lines) in free_functions(source, blocks.into_iter().map(|(_, body)| body)) {
+            let (key, is_own) = key_of(&path);
+            if is_own && !OUTPUTS.contains(&key.as_str()) {
+                *sizes.entry(key).or_default() += lines;
+            }
         }
     }
     sizes
@@ -81,8 +98,8 @@ fn defining_module<'a>(
     closest.map_or(&[], Vec::as_slice)
 }
 
-/// Each `impl` block outside test code: the path of its type, and the lines between its braces.
-fn impl_blocks(source: &Source) -> Vec<(String, usize)> {
+/// Each `impl` block outside test code: the path of its type, and its body.
+fn impl_blocks(source: &Source) -> Vec<(String, Range<usize>)> {
     let block = |at: usize| {
         // Anywhere else, `impl Trait` is the type of an argument or a result.
         let before = source.code[..at].trim_end().chars().next_back();
@@ -91,10 +108,43 @@ fn impl_blocks(source: &Source) -> Vec<(String, usize)> {
         }
         let body = source.body(at)?;
         let path = implemented(&source.code[at + "impl".len()..body.start])?;
-        let line_breaks = source.code[body].matches('\n').count();
-        Some((path, line_breaks.saturating_sub(1)))
+        Some((path, body))
     };
     source.words("impl").filter_map(block).collect()
+}
+
+/// For each function outside test code and `impls`: the path of each type that it takes as `&mut`, and its lines.
+fn free_functions(
+    source: &Source,
+    impls: impl Iterator<Item = Range<usize>>,
+) -> Vec<(String, usize)> {
+    let mut counted = Vec::from_iter(impls);
+    let mut found = Vec::new();
+    for (at, _) in source.items("fn") {
+        let is_counted = counted.iter().any(|body| body.contains(&at));
+        let Some(body) = source
+            .body(at)
+            .filter(|_| !is_counted && !source.in_test(at))
+        else {
+            continue;
+        };
+        let lines = source.code[at..body.end].lines().count();
+        let types = mutably_borrowed(&source.code[at..body.start]);
+        found.extend(types.into_iter().map(|path| (path.to_owned(), lines)));
+        counted.push(body);
+    }
+    found
+}
+
+/// The path after each `&mut` or `&'a mut` in a signature.
+fn mutably_borrowed(signature: &str) -> BTreeSet<&str> {
+    let references = signature.split('&').skip(1);
+    let types = references.filter_map(|rest| match rest.starts_with('\'') {
+        true => rest.split_once(' ')?.1.strip_prefix("mut "),
+        false => rest.strip_prefix("mut "),
+    });
+    let paths = types.filter_map(|rest| rest.split(|c| !is_name(c) && c != ':').next());
+    paths.collect()
 }
 
 /// The path of the type in an `impl` header such as `<T: Bound> Trait<T> for &'a path::Type<T> where …`.
@@ -140,6 +190,41 @@ mod tests {
             ("engine/tests/c.rs", "impl Queue {\n    fn d() {}\n}\n"),
         ];
         assert_eq!(sizes(&files), "3 engine::Queue 1 engine::Page");
+    }
+
+    #[test]
+    fn a_free_function_counts_towards_each_type_that_it_may_change() {
+        let types = "struct Queue;\nstruct Gate;\nstruct Turn;\n";
+        let cases = [
+            ("fn a(queue: &mut Queue) {\n}", "2 engine::Queue"),
+            (
+                "fn a<'a>(_: &'a mut super::Queue<'a>) {}",
+                "1 engine::Queue",
+            ),
+            (
+                "fn a(_: Option<&mut Queue>, _: &mut Queue) {}",
+                "1 engine::Queue",
+            ),
+            (
+                "fn a(\n(_, _): (&mut Gate, &mut Queue)) {}",
+                "2 engine::Gate 2 engine::Queue",
+            ),
+            (
+                "fn a(_: &mut Queue) {\nfn b(_: &mut Queue) {}\n}",
+                "3 engine::Queue",
+            ),
+            (
+                "impl Gate {\nfn a(&mut self, _: &mut Queue) {}\n}",
+                "1 engine::Gate",
+            ),
+            ("fn a(_: &Queue, _: Gate, _: &mut Vec<u8>) {}", ""),
+            ("fn a(_: &mut Turn) {}", ""),
+            ("#[cfg(test)]\nfn a(_: &mut Queue) {}", ""),
+        ];
+        for (text, expected) in cases {
+            let files = [("engine/src/a.rs", types), ("engine/src/b.rs", text)];
+            assert_eq!(sizes(&files), expected, "{text}");
+        }
     }
 
     #[test]
