@@ -4,7 +4,6 @@
 import re
 import shutil
 import subprocess
-from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -15,19 +14,6 @@ from support.replicated_pair import PASSIVE, ReplicatedPair, end, log_end, use_p
 from upgrade.load import CONFIGURE, Load
 
 pytestmark = pytest.mark.given("--previous-hind")
-
-
-@pytest.fixture(scope="session")
-def previous(request):
-    program = request.config.getoption("--previous-hind")
-    assert program and Path(program).is_file(), "name the earlier program by --previous-hind"
-    return Path(program).resolve()
-
-
-@pytest.fixture
-def stack():
-    with ExitStack() as stack:
-        yield stack
 
 
 def start_load(stack, *brokers):
