@@ -23,6 +23,7 @@ mod exclusive;
 mod expiry;
 mod fan_out;
 mod forwarded;
+mod golden_node;
 mod golden_parts;
 mod groups;
 mod keep_on_rollback;
