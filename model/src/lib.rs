@@ -15,6 +15,8 @@ pub mod id;
 pub mod json;
 pub mod management;
 pub mod message;
+#[doc(hidden)]
+pub mod ordered;
 pub mod outgoing;
 pub mod protocol;
 pub mod random;
