@@ -2,13 +2,13 @@
 //! Retained messages: the last message that was sent to each address with the retain flag, for later subscribers (MQTT
 //! 5.0, 3.3.1.3).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::name::{WildcardSyntax, split_fqqn};
 use hind_model::event::Refusal;
 use hind_model::id::MessageId;
 use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
 
 use crate::address::ledger::{Ledger, weight};
 use crate::address::wildcard::{AddressTree, Cursor};
@@ -27,7 +27,7 @@ pub(crate) const RESERVED: &str = "$sys.mqtt.";
 pub struct Retained {
     by_id: IdMap<MessageId, Arc<Message>>,
     by_address: AddressTree<MessageId>,
-    expiring: BTreeSet<(u64, MessageId)>,
+    expiring: OrderedSet<(u64, MessageId)>,
     memory: Ledger,
 }
 
@@ -37,7 +37,7 @@ impl Retained {
         Self {
             by_id: IdMap::default(),
             by_address: AddressTree::new(syntax),
-            expiring: BTreeSet::new(),
+            expiring: OrderedSet::new(),
             memory: Ledger::default(),
         }
     }

@@ -20,11 +20,11 @@ pub(crate) mod remote_bindings;
 mod retained;
 mod settings;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
@@ -89,7 +89,7 @@ with_released_fields! {
         pub queues: Queues,
         highest_id: u64,
         logged: Logged,
-        arriving: BTreeMap<MessageId, Arriving>,
+        arriving: OrderedMap<MessageId, Arriving>,
         /// The reference counts of large bodies.
         pub large: References,
         /// Pages.
@@ -110,11 +110,11 @@ with_released_fields! {
         is_replica: bool,
         /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
         /// those that depend on it.
-        unnamed: BTreeSet<QueueId>,
+        unnamed: OrderedSet<QueueId>,
         /// Deleted queues that still have messages in memory.
-        deleted_queues: BTreeMap<QueueId, Box<Queue>>,
+        deleted_queues: OrderedMap<QueueId, Box<Queue>>,
         /// Queues whose address's record has not come yet, for the same reason.
-        unbound: BTreeMap<AddressId, Vec<QueueId>>,
+        unbound: OrderedMap<AddressId, Vec<QueueId>>,
         /// The addresses after this one still have the settings from before a change.
         stale_after: Option<AddressId>,
         /// The work of all subsystems. It is counted here because most of it changes this state.
@@ -137,7 +137,7 @@ impl State {
             highest_id: 0,
             branch: None,
             logged: Logged::default(),
-            arriving: BTreeMap::new(),
+            arriving: OrderedMap::new(),
             large: References::default(),
             pages: Pages::default(),
             retained: Retained::new(settings.wildcard),
@@ -150,9 +150,9 @@ impl State {
             from_pages: Ledger::default(),
             counting: false,
             is_replica: false,
-            unnamed: BTreeSet::new(),
-            deleted_queues: BTreeMap::new(),
-            unbound: BTreeMap::new(),
+            unnamed: OrderedSet::new(),
+            deleted_queues: OrderedMap::new(),
+            unbound: OrderedMap::new(),
             stale_after: None,
             work: Work::default(),
             merged_settings: MergedSettings::default(),
@@ -490,7 +490,7 @@ impl State {
         }
         self.clear_all_deleted_backlogs(live);
         let shares = self.pages.iter().flat_map(|(_, page)| page.shares());
-        let queues: BTreeSet<QueueId> = shares.map(|(queue, _)| *queue).collect();
+        let queues: OrderedSet<QueueId> = shares.map(|(queue, _)| *queue).collect();
         for id in queues {
             if self.queues.get(id).is_none() {
                 self.pages.remove_queue(id, None, live);
@@ -622,7 +622,7 @@ impl State {
 
     /// Checks that every large body has at least one reference for each queue entry that uses it.
     fn check_large(&self) {
-        let mut places: BTreeMap<LargeId, u64> = BTreeMap::new();
+        let mut places: OrderedMap<LargeId, u64> = OrderedMap::new();
         let queues = self.queues.iter().chain(self.deleted());
         let on_queues = queues.flat_map(|queue| queue.entries());
         for large in on_queues.filter_map(|(_, entry)| entry.message.body.large()) {

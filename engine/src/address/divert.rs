@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The diverts of the broker, indexed by name and address (manual, chapter Diverting and Splitting Message Flows).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::id::AddressId;
 use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
 
 use super::wildcard::AddressTree;
@@ -34,7 +34,7 @@ impl Divert {
 /// *Invariant*: `by_address` has exactly the diverts in `by_name`, in the order of their insertion.
 #[derive(Debug)]
 pub struct Diverts {
-    by_name: BTreeMap<Arc<str>, Arc<Divert>>,
+    by_name: OrderedMap<Arc<str>, Arc<Divert>>,
     by_address: AddressTree<Vec<Arc<Divert>>>,
     /// The diverts that the message being routed has passed through. `copies` counts its copies.
     pub(crate) path: Vec<Arc<str>>,
@@ -48,7 +48,7 @@ pub struct Diverts {
 impl Diverts {
     pub(crate) fn new(syntax: WildcardSyntax) -> Self {
         Self {
-            by_name: BTreeMap::new(),
+            by_name: OrderedMap::new(),
             by_address: AddressTree::new(syntax),
             path: Vec::new(),
             copies: 0,

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The connections that sent the messages of a page.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::ConnectionId;
+use hind_model::ordered::OrderedMap;
 
 /// The connections that sent the messages of a page, so that `no-local` still applies after depaging.
 ///
@@ -12,7 +11,7 @@ use hind_model::id::ConnectionId;
 #[derive(Debug, Default)]
 pub(crate) struct Origins {
     /// The sender of the messages from each index up to the next; 0: an untracked connection.
-    runs: BTreeMap<u32, ConnectionId>,
+    runs: OrderedMap<u32, ConnectionId>,
 }
 
 impl Origins {

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's addresses, indexed by id, name and wildcard pattern.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
 
@@ -9,6 +8,7 @@ use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::ordered::OrderedMap;
 
 use super::ledger::Ledger;
 use super::paging::Paging;
@@ -105,7 +105,7 @@ impl Address {
 pub struct Addresses {
     syntax: WildcardSyntax,
     by_id: IdMap<AddressId, Address>,
-    by_name: BTreeMap<Arc<str>, AddressId>,
+    by_name: OrderedMap<Arc<str>, AddressId>,
     /// Bytes of all names.
     names: u64,
     wildcards: AddressTree<AddressId>,
@@ -119,7 +119,7 @@ impl Addresses {
         Self {
             syntax,
             by_id: IdMap::default(),
-            by_name: BTreeMap::new(),
+            by_name: OrderedMap::new(),
             names: 0,
             wildcards: AddressTree::new(syntax),
             wildcard_changes: 0,

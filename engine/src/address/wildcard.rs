@@ -471,7 +471,7 @@ mod tests {
         for seed in 1..200_u64 {
             let mut random = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15);
             let mut tree = AddressTree::new(syntax);
-            let mut stored = std::collections::BTreeSet::new();
+            let mut stored = hind_model::ordered::OrderedSet::new();
             for round in 0..60 {
                 let address = random_address(&mut random, &["a", "b", "", "*", "#", r"a\.b"]);
                 if round % 4 == 3 {

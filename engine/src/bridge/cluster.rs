@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Keeps one cluster bridge for each cluster connection and member.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::ha::cluster::{ClusterConnection, Peers};
+use hind_model::ordered::OrderedMap;
 use hind_model::outgoing::Order;
 use hind_model::topology::Member;
 
@@ -45,7 +45,8 @@ impl Bridges {
         let outbox = std::mem::take(&mut router.cluster.outbox);
         let connected = self.to_members();
         let connected = connected.filter(|(_, it, _)| it.connected_to().is_some());
-        let connected = BTreeMap::from_iter(connected.map(|(_, it, to)| (&to.member.node_id, it)));
+        let connected =
+            OrderedMap::from_iter(connected.map(|(_, it, to)| (&to.member.node_id, it)));
         router.cx.state.work.spend_each(outbox.len());
         for (node, message) in outbox {
             if let Some(bridge) = connected.get(&node) {
@@ -86,7 +87,7 @@ impl Bridges {
         }
         let known = self.to_members();
         let known = known.map(|(id, _, it)| ((it.index, Arc::clone(&it.member.node_id)), id));
-        let known = BTreeMap::from_iter(known);
+        let known = OrderedMap::from_iter(known);
         for (index, connection) in settings.cluster.connections.iter().enumerate() {
             for member in members.iter() {
                 match known.get(&(index, Arc::clone(&member.node_id))) {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Adds, replaces and removes Core bridges.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::ordered::OrderedMap;
 use hind_model::settings::BridgeDeployment;
 
 use super::target::Configured;
@@ -32,7 +32,7 @@ impl Bridges {
         let present = self
             .configured()
             .map(|(_, _, it)| (Arc::clone(&it.name), it));
-        let present = BTreeMap::from_iter(present);
+        let present = OrderedMap::from_iter(present);
         let is_present = |it: &BridgeDeployment| present.get(&it.name) == Some(&it);
         let (kept, new): (Vec<_>, Vec<_>) = wanted.into_iter().partition(is_present);
         let outdated = present.into_keys();

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The addresses that bridges connect to, and the brokers that discovery groups have found.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::ha::cluster::Peers;
 use hind_model::ha::connector::Connector;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::topology;
 
 /// The most brokers that are remembered for one discovery group.
@@ -75,7 +75,7 @@ pub(crate) fn group_name(peers: &Peers) -> Option<&str> {
 /// The addresses that each discovery group has found. They are sorted, so that a bridge prefers the same broker after a
 /// restart.
 #[derive(Debug, Default)]
-pub(super) struct Discovered(BTreeMap<Arc<str>, BTreeSet<Arc<str>>>);
+pub(super) struct Discovered(OrderedMap<Arc<str>, OrderedSet<Arc<str>>>);
 
 impl Discovered {
     /// Adds or removes an address, and returns whether that is a change.

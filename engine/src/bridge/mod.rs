@@ -11,11 +11,11 @@ mod log;
 mod scale_down;
 mod target;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::outgoing::{OutgoingId, Report, Request};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
@@ -46,9 +46,9 @@ pub(crate) struct BridgeId(u64);
 /// the queue, so that they keep their order; `next_due` is not later than any bridge's deadline.
 #[derive(Debug, Default)]
 pub(crate) struct Bridges {
-    all: BTreeMap<BridgeId, Bridge>,
+    all: OrderedMap<BridgeId, Bridge>,
     /// The bridge of each attempt that has not ended.
-    attempts: BTreeMap<u64, BridgeId>,
+    attempts: OrderedMap<u64, BridgeId>,
     /// The last number of a bridge or an attempt.
     count: u64,
     next_due: Option<Instant>,
@@ -62,7 +62,7 @@ pub(crate) struct Bridges {
     /// Whether the cluster bridges are still to be compared with `members`.
     is_stale: bool,
     /// The indexes of the cluster connections that an operator has stopped.
-    stopped_connections: BTreeSet<usize>,
+    stopped_connections: OrderedSet<usize>,
     /// The members that have scaled down, until their messages are redirected.
     departed: Vec<Departed>,
     /// Whether the broker serves, and is not stopping.

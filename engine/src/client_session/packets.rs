@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The packet ids of a client session that are in use, in both directions (MQTT 5.0, 4.3 and 4.9).
 
-use std::collections::BTreeSet;
-
 use hind_model::id::PacketId;
+use hind_model::ordered::OrderedSet;
 use rustc_hash::FxHashMap;
 
 use crate::id_map::IdMap;
@@ -18,7 +17,7 @@ pub struct Packets {
     /// Ids are assigned and acknowledged in order, which a hash table would turn into a cache miss each.
     sent: IdMap<PacketId, Sent>,
     received: FxHashMap<PacketId, Received>,
-    inbound: BTreeSet<PacketId>,
+    inbound: OrderedSet<PacketId>,
     /// The last id assigned.
     last: u16,
     /// The number of PUBRECs so far, which orders `received`.

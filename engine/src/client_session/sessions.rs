@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The table of MQTT sessions, and how journal records change it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId, SubscriptionId};
 use hind_model::message::Qos;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use rustc_hash::FxHashMap;
 
 use super::packets::Packets;
@@ -112,13 +112,13 @@ impl ClientSession {
 #[derive(Debug, Default)]
 pub struct ClientSessions {
     by_id: IdMap<ClientSessionId, Box<ClientSession>>,
-    by_client: BTreeMap<Arc<str>, ClientSessionId>,
+    by_client: OrderedMap<Arc<str>, ClientSessionId>,
     subscriptions: IdMap<SubscriptionId, SubscriptionRecord>,
-    by_filter: BTreeMap<(ClientSessionId, Arc<str>), SubscriptionId>,
+    by_filter: OrderedMap<(ClientSessionId, Arc<str>), SubscriptionId>,
     /// The number of subscriptions of each shared queue.
-    sharing: BTreeMap<Arc<str>, usize>,
+    sharing: OrderedMap<Arc<str>, usize>,
     pub(crate) away: FxHashMap<(QueueId, MessageId), (ClientSessionId, PacketId)>,
-    alarms: BTreeSet<(u64, ClientSessionId)>,
+    alarms: OrderedSet<(u64, ClientSessionId)>,
     /// The estimated size of the persistent sessions and their subscriptions, in bytes.
     memory: u64,
     /// The position of the latest removal of a persistent session. A CONNACK waits for it, so that it never denies a

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A queue on another node, with its filter and its consumers.
 
-use std::collections::BTreeMap;
 use std::iter::repeat_n;
 use std::sync::Arc;
 
 use hind_model::id::QueueId;
 use hind_model::message::properties::ROUTE_TO;
 use hind_model::message::{Message, Properties, PropertiesBuilder};
+use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
 
 use super::member::MemberId;
@@ -58,7 +58,7 @@ pub(crate) struct RemoteConsumers {
     unfiltered: usize,
     /// Those whose selector is beyond [`SELECTORS_MAX`], or cannot be parsed.
     unknown: usize,
-    filtered: BTreeMap<Arc<str>, (Selector, usize)>,
+    filtered: OrderedMap<Arc<str>, (Selector, usize)>,
 }
 
 impl RemoteConsumers {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of the grouping handler: which queue of the cluster gets each message group, and the sends that wait to know it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::member::MemberId;
@@ -20,7 +20,7 @@ pub(crate) struct Grouping {
     /// Rises with each new link to the decider, which may have withdrawn decisions in between.
     pub epoch: u64,
     /// The cluster names of deleted queues that still have groups.
-    pub deleted: BTreeSet<Arc<str>>,
+    pub deleted: OrderedSet<Arc<str>>,
     /// When unused groups are next looked for (`reaper-period`).
     pub reaper_due: Option<Instant>,
 }
@@ -43,9 +43,9 @@ pub(crate) struct Assignment {
 /// *Invariants*: `by_use` and `by_queue` index every assignment; `bytes` is the sum of their weights.
 #[derive(Debug, Default)]
 pub(crate) struct Assignments {
-    by_key: BTreeMap<Arc<str>, Assignment>,
-    by_use: BTreeSet<(u64, Arc<str>)>,
-    by_queue: BTreeSet<(Arc<str>, Arc<str>)>,
+    by_key: OrderedMap<Arc<str>, Assignment>,
+    by_use: OrderedSet<(u64, Arc<str>)>,
+    by_queue: OrderedSet<(Arc<str>, Arc<str>)>,
     bytes: usize,
 }
 
@@ -109,9 +109,9 @@ impl Assignments {
 /// *Invariant*: the three collections list the same waits.
 #[derive(Debug, Default)]
 pub(crate) struct WaitingSends {
-    by_client: BTreeMap<ConnectionId, (Arc<str>, Instant)>,
-    by_key: BTreeSet<(Arc<str>, ConnectionId)>,
-    by_time: BTreeSet<(Instant, ConnectionId)>,
+    by_client: OrderedMap<ConnectionId, (Arc<str>, Instant)>,
+    by_key: OrderedSet<(Arc<str>, ConnectionId)>,
+    by_time: OrderedSet<(Instant, ConnectionId)>,
 }
 
 impl WaitingSends {

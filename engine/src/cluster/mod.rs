@@ -19,12 +19,12 @@ pub(crate) mod registry;
 pub(crate) mod retained;
 mod stored;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::id::QueueId;
 use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
 
 use crate::storage::Level;
 use binding::RemoteBinding;
@@ -38,7 +38,7 @@ use registry::RemoteBindings;
 /// The members, their bindings, and their subscriptions to this node's bindings.
 #[derive(Debug)]
 pub(crate) struct Cluster {
-    pub members: BTreeMap<MemberId, Member>,
+    pub members: OrderedMap<MemberId, Member>,
     pub bindings: RemoteBindings,
     pub feeds: Feeds,
     pub redistribution: Redistribution,
@@ -64,7 +64,7 @@ pub(crate) struct Review {
 impl Cluster {
     pub fn new(syntax: WildcardSyntax) -> Self {
         Self {
-            members: BTreeMap::new(),
+            members: OrderedMap::new(),
             bindings: RemoteBindings::new(syntax),
             feeds: Feeds::default(),
             redistribution: Redistribution::default(),

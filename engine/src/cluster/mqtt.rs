@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How far each Hind member has been told of this node's MQTT connections and retained messages.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hind_model::id::{ConnectionId, MessageId};
+use hind_model::ordered::OrderedMap;
 
 use super::member::MemberId;
 
@@ -13,7 +14,7 @@ pub(crate) const ADDRESS: &str = "$.hind.internal.mqtt";
 /// The MQTT state that is shared with the connected Hind members.
 #[derive(Debug, Default)]
 pub(crate) struct SharedMqtt {
-    pub peers: BTreeMap<MemberId, Peer>,
+    pub peers: OrderedMap<MemberId, Peer>,
     /// The connections that have got their session in this turn.
     pub attached: Vec<ConnectionId>,
     /// The latest time of connection that a member has reported, ms since 1970.

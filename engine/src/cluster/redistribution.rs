@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The queues whose redistribution is about to start, to change or to continue.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hind_model::id::QueueId;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::Cluster;
@@ -15,22 +14,22 @@ use super::member::MemberId;
 #[derive(Debug, Default)]
 pub(crate) struct Redistribution {
     /// Queues whose local or remote consumers have changed.
-    pub changed: BTreeSet<QueueId>,
+    pub changed: OrderedSet<QueueId>,
     /// The queues after this one are still to be checked against changed settings.
     pub scan: Option<QueueId>,
     /// Queues that wait for capacity on a member's store-and-forward queue.
-    pub stalled: BTreeMap<MemberId, Stall>,
+    pub stalled: OrderedMap<MemberId, Stall>,
     /// This node scales down. A message that it has sent to its target must not move to another node as well.
     pub is_suspended: bool,
     /// When `redistribution-delay` ends for each queue that waits for it.
-    due: BTreeMap<QueueId, Instant>,
-    by_time: BTreeSet<(Instant, QueueId)>,
+    due: OrderedMap<QueueId, Instant>,
+    by_time: OrderedSet<(Instant, QueueId)>,
 }
 
 /// The queues that wait for one member.
 #[derive(Debug)]
 pub(crate) struct Stall {
-    pub queues: BTreeSet<QueueId>,
+    pub queues: OrderedSet<QueueId>,
     /// When they begin to pass over its messages, for the sake of other members; `None`: they do.
     pub until: Option<Instant>,
 }

@@ -2,11 +2,11 @@
 //! All remote bindings, indexed by id, by cluster name, and by address and routing name.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::id::QueueId;
+use hind_model::ordered::OrderedMap;
 use smallvec::SmallVec;
 
 use super::binding::RemoteBinding;
@@ -36,8 +36,8 @@ pub(crate) type RoutingKey = (Arc<str>, Arc<str>);
 pub(crate) struct RemoteBindings {
     syntax: WildcardSyntax,
     by_id: IdMap<QueueId, Box<RemoteBinding>>,
-    paths: BTreeMap<Arc<str>, SmallVec<[QueueId; 2]>>,
-    namesakes: BTreeMap<RoutingKey, Namesakes>,
+    paths: OrderedMap<Arc<str>, SmallVec<[QueueId; 2]>>,
+    namesakes: OrderedMap<RoutingKey, Namesakes>,
     wildcards: AddressTree<Arc<str>>,
     weight: u64,
 }
@@ -47,8 +47,8 @@ impl RemoteBindings {
         Self {
             syntax,
             by_id: IdMap::default(),
-            paths: BTreeMap::new(),
-            namesakes: BTreeMap::new(),
+            paths: OrderedMap::new(),
+            namesakes: OrderedMap::new(),
             wildcards: AddressTree::new(syntax),
             weight: 0,
         }

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The callers of the management queries that are in progress.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::json::Json;
 use hind_model::management::Caller;
+use hind_model::ordered::OrderedMap;
 
 use crate::failure::Failure;
 use crate::storage::Position;
@@ -14,7 +13,7 @@ use crate::storage::Position;
 /// in [`Context::clients`](super::Context::clients), and so appears in no count, list or notification.
 #[derive(Debug, Default)]
 pub(crate) struct Callers {
-    by_id: BTreeMap<ConnectionId, Caller>,
+    by_id: OrderedMap<ConnectionId, Caller>,
     /// Queries so far.
     count: u64,
     /// The outcomes that have not been added to their queries yet.

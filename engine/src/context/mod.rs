@@ -12,12 +12,13 @@ pub(crate) mod plugin_log;
 mod schedule;
 pub(crate) mod unfinished;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, Ticket};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
 use hind_model::settings::Plugins;
@@ -56,7 +57,7 @@ pub(crate) struct Context {
     /// Boxed, because the map moves its values.
     pub clients: IdMap<ConnectionId, Box<Client>>,
     /// The connections in `clients` that this broker has made, each with the counts of its closed consumers.
-    pub outgoing: BTreeMap<ConnectionId, Forwarded>,
+    pub outgoing: OrderedMap<ConnectionId, Forwarded>,
     /// The callers of management queries, which have no connection.
     pub callers: Callers,
     /// The connections whose producers are blocked.
@@ -68,9 +69,9 @@ pub(crate) struct Context {
     pub upload_buffers: u64,
     pub dropped: Dropped,
     /// Queues to dispatch from at the end of this turn.
-    pub dirty: BTreeSet<QueueId>,
+    pub dirty: OrderedSet<QueueId>,
     /// Queues that may need messages from their pages.
-    pub to_depage: BTreeSet<QueueId>,
+    pub to_depage: OrderedSet<QueueId>,
     /// Expired messages that are still to be moved to their expiry address.
     pub expired: VecDeque<(QueueId, MessageId)>,
     /// Denied permissions that are still to be notified: user, permission and address.
@@ -82,13 +83,13 @@ pub(crate) struct Context {
     /// The latest permissions that sessions were denied.
     pub denials: Denials,
     /// The messages in transactions that return to their consumer on rollback, with that consumer and their delivery.
-    pub transacted: BTreeMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
+    pub transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// Settlements and rollbacks that continue in later turns.
     pub settlements: VecDeque<Settlements>,
     /// The connections that wait for jobs.
-    waiting: BTreeMap<ConnectionId, Waiting>,
+    waiting: OrderedMap<ConnectionId, Waiting>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
-    alarms: BTreeSet<(u64, QueueId)>,
+    alarms: OrderedSet<(u64, QueueId)>,
     next_id: u64,
     /// How many ids before the end of a block the next one is reserved; see [`Context::reserve_ids_ahead`].
     id_margin: u64,
@@ -113,24 +114,24 @@ impl Context {
             settings,
             gate: Gate::default(),
             clients: IdMap::default(),
-            outgoing: BTreeMap::new(),
+            outgoing: OrderedMap::new(),
             callers: Callers::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),
             node_id: Arc::default(),
             upload_buffers: 0,
             dropped: Dropped::default(),
-            dirty: BTreeSet::new(),
-            to_depage: BTreeSet::new(),
+            dirty: OrderedSet::new(),
+            to_depage: OrderedSet::new(),
             expired: VecDeque::new(),
             denied: Vec::new(),
             denials: Denials::default(),
             authentications: Checks::default(),
             authorizations: Checks::default(),
-            transacted: BTreeMap::new(),
+            transacted: OrderedMap::new(),
             settlements: VecDeque::new(),
-            waiting: BTreeMap::new(),
-            alarms: BTreeSet::new(),
+            waiting: OrderedMap::new(),
+            alarms: OrderedSet::new(),
             next_id: 1,
             id_margin: 0,
             has_separate_ids: false,

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Copies retained messages to the queue of a new subscription, a bounded number per turn and only while the queue is short.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::id::{MessageId, QueueId, SubscriptionId};
 use hind_model::message::{Message, properties};
+use hind_model::ordered::OrderedMap;
 
 use super::Consumers;
 use crate::address::wildcard::Cursor;
@@ -23,7 +23,7 @@ const SCAN_BUDGET: usize = 512;
 /// The queues that are still to receive retained messages.
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
-    by_queue: BTreeMap<QueueId, Search>,
+    by_queue: OrderedMap<QueueId, Search>,
 }
 
 /// The progress of the search for one queue.

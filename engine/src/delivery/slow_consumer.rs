@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Runs the slow consumer checks, and applies `slow-consumer-policy`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::settings::{AddressSettings, SlowConsumerPolicy};
 use hind_model::event::Event;
 use hind_model::id::QueueId;
+use hind_model::ordered::OrderedSet;
 use hind_model::time::Instant;
 
 use super::Consumers;
@@ -19,7 +19,7 @@ use crate::turn::Turn;
 /// The schedule of slow consumer checks, one entry per queue.
 #[derive(Debug, Default)]
 pub(crate) struct SlowChecks {
-    due: BTreeSet<(Instant, QueueId)>,
+    due: OrderedSet<(Instant, QueueId)>,
 }
 
 impl SlowChecks {

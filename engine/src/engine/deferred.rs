@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Commands that wait for a later turn, because the work budget has ended or their connection waits for a job.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hind_model::command::{ClientSessionCommand, Command, UploadCommand};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
+use hind_model::ordered::OrderedMap;
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
@@ -19,7 +20,7 @@ const THROTTLE_BYTES: u64 = 256 << 10;
 /// *Invariants*: a connection's input is handled in order; `bytes` is the sum over `by_client`.
 #[derive(Debug, Default)]
 pub(super) struct Deferred {
-    by_client: BTreeMap<ConnectionId, Backlog>,
+    by_client: OrderedMap<ConnectionId, Backlog>,
     /// Connections are served in turn, starting here.
     next: ConnectionId,
     bytes: u64,

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies `disk-full-policy` while the disk is full (manual, chapter Paging, "Monitoring Disk").
 
-use std::collections::BTreeSet;
-
 use hind_model::address::settings::DiskFullPolicy;
 use hind_model::event::Block;
 use hind_model::id::{AddressId, ConnectionId};
+use hind_model::ordered::OrderedSet;
 
 use super::FlowControl;
 use crate::context::Context;
@@ -21,7 +20,7 @@ use crate::turn::Turn;
 pub(super) struct FullDisk {
     limit: DiskLimit,
     /// The addresses that have been logged as blocked by the disk.
-    blocked_addresses: BTreeSet<AddressId>,
+    blocked_addresses: OrderedSet<AddressId>,
 }
 
 impl FlowControl {
@@ -63,7 +62,7 @@ impl FlowControl {
             .set_scarcity(self.disk_budget.scarcity.max(blocked));
         match (self.disk_full.take(), reached) {
             (None, Some(limit)) => {
-                let blocked_addresses = BTreeSet::new();
+                let blocked_addresses = OrderedSet::new();
                 self.disk_full = Some(FullDisk {
                     limit,
                     blocked_addresses,

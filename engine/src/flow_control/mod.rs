@@ -6,10 +6,10 @@ mod disk_budget;
 mod disk_full;
 pub(crate) mod producer_credit;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::id::AddressId;
+use hind_model::ordered::OrderedMap;
 
 use crate::notice::RateLimitedCondition;
 use disk_budget::DiskBudget;
@@ -24,7 +24,7 @@ pub(crate) struct FlowControl {
     disk_full: Option<FullDisk>,
     disk_budget: DiskBudget,
     /// Full addresses for which a producer waits.
-    blocking: BTreeMap<AddressId, Arc<str>>,
+    blocking: OrderedMap<AddressId, Arc<str>>,
     credit_requests: CreditRequests,
     /// Limits the rate of log lines about `global-max-size`.
     global_limit: RateLimitedCondition,

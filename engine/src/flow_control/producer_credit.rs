@@ -2,13 +2,13 @@
 //! Requests for producer credit, which wait until their address has capacity. Protocols without credit block the whole
 //! connection instead.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::{ConnectionId, SessionId, Ticket};
+use hind_model::ordered::OrderedMap;
 
 use super::FlowControl;
 use crate::context::Context;
@@ -20,7 +20,7 @@ use crate::turn::Turn;
 /// *Invariant*: no list is empty.
 #[derive(Debug, Default)]
 pub(super) struct CreditRequests {
-    waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), CreditRequest>>,
+    waiting: OrderedMap<Block, OrderedMap<(ConnectionId, Ticket), CreditRequest>>,
 }
 
 /// A producer's request for credit on an address.
@@ -33,7 +33,7 @@ pub(crate) struct CreditRequest {
 }
 
 impl CreditRequests {
-    fn take(&mut self, block: &Block) -> BTreeMap<(ConnectionId, Ticket), CreditRequest> {
+    fn take(&mut self, block: &Block) -> OrderedMap<(ConnectionId, Ticket), CreditRequest> {
         self.waiting.remove(block).unwrap_or_default()
     }
 

@@ -12,9 +12,10 @@ pub(crate) mod download;
 mod loss;
 mod upload;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hind_model::id::{ConnectionId, LargeId, UploadId};
+use hind_model::ordered::OrderedMap;
 
 use crate::context::Context;
 use crate::gate::Held;
@@ -31,7 +32,7 @@ pub use crate::session::transfer::{Download, Upload};
 #[derive(Debug, Default)]
 pub(crate) struct LargeMessages {
     /// Uploads that have not been sent, by their file.
-    uploading: BTreeMap<LargeId, (ConnectionId, UploadId)>,
+    uploading: OrderedMap<LargeId, (ConnectionId, UploadId)>,
     /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
     /// Bytes handed to the disk and not yet written.

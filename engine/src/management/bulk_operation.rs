@@ -7,11 +7,10 @@ mod change;
 mod listing;
 mod pages;
 
-use std::collections::BTreeSet;
-
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::json::Json;
 use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
 
 use super::operation::{Call, Outcome};
 use super::relocate::Subject;
@@ -53,7 +52,7 @@ pub(crate) struct BulkOperation {
     /// Younger messages are left alone.
     last: MessageId,
     /// Paged messages that were visited in memory and are still on the queue; their pages show them a second time.
-    visited: BTreeSet<MessageId>,
+    visited: OrderedSet<MessageId>,
 }
 
 /// What a bulk operation examines next.
@@ -172,7 +171,7 @@ impl Call<'_, '_> {
             task,
             step: Step::Memory(start),
             last: self.router.cx.last_id(),
-            visited: BTreeSet::new(),
+            visited: OrderedSet::new(),
         };
         let of = self.router.cx.state.queues.get(queue);
         match id {

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The resource `clusterconnection.NAME`: Artemis's `ClusterConnectionControl`.
 
-use std::collections::BTreeMap;
-
 use hind_model::ha::cluster::ClusterConnection;
 use hind_model::json::Json;
+use hind_model::ordered::OrderedMap;
 
 use super::bridge::{connector_names, limit, metrics, millis, state};
 use super::handler::{Handler, operation};
@@ -88,7 +87,7 @@ fn bridges(of: View<'_>) -> impl Iterator<Item = (&str, &Bridge)> {
 
 /// The state of each of its bridges, and of each store-and-forward queue whose node is not in the topology.
 pub(super) fn states(of: View<'_>) -> Json {
-    let bridged = BTreeMap::from_iter(bridges(of));
+    let bridged = OrderedMap::from_iter(bridges(of));
     let members = of.router.cluster.members.values();
     let unknown = members
         .filter(|it| Some(it.connection) == index(of) && !bridged.contains_key(&*it.node_id));

@@ -4,13 +4,13 @@
 //! Such an operation sends a [`HostRequest`] with a ticket. The request counts as a job of its caller, so the reply and the
 //! caller's next commands wait. The host answers every request once, and the answer becomes the operation's outcome.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::json::Json;
+use hind_model::ordered::OrderedMap;
 
 use super::Management;
 use super::facts::NodeRequest;
@@ -101,7 +101,7 @@ pub struct HostState {
 /// The requests that the host has not answered, and its last state.
 #[derive(Debug, Default)]
 pub(super) struct Host {
-    callers: BTreeMap<Ticket, ConnectionId>,
+    callers: OrderedMap<Ticket, ConnectionId>,
     /// Requests so far.
     count: u64,
     pub state: HostState,

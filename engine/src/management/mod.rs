@@ -39,12 +39,13 @@ mod send;
 pub mod stored;
 mod view;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, PageId, SessionId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 use hind_model::settings::{AcceptorFacts, BrokerFacts};
@@ -91,11 +92,11 @@ pub(crate) struct Management {
     /// The other broker of the pair.
     backup: Backup,
     /// Acceptors that an operator has stopped.
-    stopped_acceptors: BTreeSet<Arc<str>>,
+    stopped_acceptors: OrderedSet<Arc<str>>,
     /// Broadcast groups that an operator has stopped.
-    stopped_broadcasts: BTreeSet<Arc<str>>,
+    stopped_broadcasts: OrderedSet<Arc<str>>,
     /// The state of each lock coordinator.
-    locks: BTreeMap<Arc<str>, LockState>,
+    locks: OrderedMap<Arc<str>, LockState>,
     /// The epoch of a replicated pair.
     pub epoch: Option<u64>,
     /// What an operator has set in place of `failover-on-shutdown`.
@@ -111,7 +112,7 @@ pub(crate) struct Management {
     pending_replies: VecDeque<PendingReply>,
     queries: query::Queries,
     /// Bulk operations that wait for a page read, by page and offset.
-    awaiting_read: BTreeMap<(PageId, u64), Vec<Pending>>,
+    awaiting_read: OrderedMap<(PageId, u64), Vec<Pending>>,
 }
 
 impl Management {

@@ -5,9 +5,8 @@
 //! one unit. For the branches that both had prepared, the source lists those that are still in doubt there. A
 //! branch that is in doubt and stored in parts is sent as an ordinary one, so that the target never has only some of them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Item;
 use super::target::{MergeTarget, release_body, replace_body};
@@ -32,7 +31,7 @@ pub(super) struct Branches {
     /// The acknowledgements and messages received for the next branch, each with its large body.
     pieces: Vec<(Record, Option<LargeId>)>,
     /// Messages that a common branch has acknowledged and that are gone at the source.
-    gone: BTreeSet<At>,
+    gone: OrderedSet<At>,
 }
 
 /// A merged branch, with this broker's ids.
@@ -220,7 +219,7 @@ impl MergeTarget {
 /// The commit of which a branch is a part.
 fn commit_of<'a>(
     state: &State,
-    commits: &'a BTreeMap<u128, StoredParts>,
+    commits: &'a OrderedMap<u128, StoredParts>,
     record: &PreparedRecord,
 ) -> Option<&'a StoredParts> {
     commits.get(&state.prepared().part(record.id)?.commit)
@@ -244,7 +243,7 @@ pub(super) fn diverged_ids(state: &State, highest_id: u64) -> impl Iterator<Item
 }
 
 /// The messages that new branches have acknowledged; they are sent with their branch.
-pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
+pub(super) fn acknowledged(state: &State, highest_id: u64) -> OrderedSet<At> {
     let contents = diverged(state, highest_id).flat_map(|it| state.prepared().contents(it.id));
     let acknowledged = contents.flat_map(|(record, _)| record.acknowledged.iter().copied());
     acknowledged.collect()

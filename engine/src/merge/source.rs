@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The source of a merge: lists what this broker has and the active broker lacks, in a deterministic order.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
+use hind_model::ordered::OrderedSet;
 use smallvec::SmallVec;
 
 use super::{Item, branches, sessions};
@@ -37,7 +38,7 @@ pub struct MergeSource {
     /// The ids of the journal's messages and prepared branches that have yet to be sent.
     messages: VecDeque<MessageId>,
     /// Messages that are sent with the prepared branch that acknowledged them.
-    acknowledged: BTreeSet<(QueueId, MessageId)>,
+    acknowledged: OrderedSet<(QueueId, MessageId)>,
     pages: VecDeque<PageId>,
     /// The page, offset and length of the next read.
     reading: Option<(PageId, u64, u32)>,

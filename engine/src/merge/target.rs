@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The target of a merge: the active broker applies what its peer has accepted alone.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
 use hind_model::message::{Body, LargeBody};
+use hind_model::ordered::OrderedMap;
 
 use super::branches::Branches;
 use super::{Item, Tail};
@@ -43,10 +43,10 @@ pub struct MergeTarget {
     parks: bool,
     pub(super) progress: Progress,
     pub(super) branches: Branches,
-    addresses: BTreeMap<AddressId, AddressRecord>,
-    queues: BTreeMap<QueueId, QueueRecord>,
+    addresses: OrderedMap<AddressId, AddressRecord>,
+    queues: OrderedMap<QueueId, QueueRecord>,
     /// The local session for each of the source's MQTT sessions.
-    pub(super) sessions: BTreeMap<ClientSessionId, ClientSessionId>,
+    pub(super) sessions: OrderedMap<ClientSessionId, ClientSessionId>,
     pub(super) counts: MergeCounts,
 }
 
@@ -261,9 +261,9 @@ pub(crate) fn begin_merging(state: &State, tail: Tail, parks: bool) -> (MergeTar
         parks,
         progress,
         branches: Branches::default(),
-        addresses: BTreeMap::new(),
-        queues: BTreeMap::new(),
-        sessions: BTreeMap::new(),
+        addresses: OrderedMap::new(),
+        queues: OrderedMap::new(),
+        sessions: OrderedMap::new(),
         counts: MergeCounts::default(),
     };
     (target, progress)
@@ -375,7 +375,7 @@ fn remove_consumed_pages(
         let is_delivering = entry.place == Place::Delivering;
         Some((entry.paged?, (id, is_delivering)))
     });
-    let in_memory: BTreeMap<PagePlace, _> = in_memory.collect();
+    let in_memory: OrderedMap<PagePlace, _> = in_memory.collect();
     let pages = cx.state.pages.after(on.address_id(), PageId(0));
     let mut common: Vec<PageId> = pages.map(|(id, _)| id).collect();
     common.retain(|id| *id <= highest);

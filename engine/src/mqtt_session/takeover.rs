@@ -2,12 +2,12 @@
 //! A new connection with the client id of a connected client. The old connection is notified and keeps the session until it has
 //! closed, so that the packets it has already read still count, above all a DISCONNECT.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hind_model::command::Attach;
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, SessionId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::MqttSessions;
@@ -35,8 +35,8 @@ pub(super) struct WaitingConnect {
 /// *Invariant*: `deadlines` has one time for each connection in `by_holder`, that of its first waiting CONNECT.
 #[derive(Debug, Default)]
 pub(crate) struct Takeovers {
-    by_holder: BTreeMap<ConnectionId, (Instant, Vec<WaitingConnect>)>,
-    deadlines: BTreeSet<(Instant, ConnectionId)>,
+    by_holder: OrderedMap<ConnectionId, (Instant, Vec<WaitingConnect>)>,
+    deadlines: OrderedSet<(Instant, ConnectionId)>,
 }
 
 impl Takeovers {

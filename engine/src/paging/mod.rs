@@ -13,10 +13,10 @@ mod read;
 pub(crate) mod search;
 pub(crate) mod store;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::id::{AddressId, PageId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use crate::consumer_key::ConsumerKey;
 use crate::queue::page_cursor::Purpose;
@@ -27,23 +27,23 @@ use read::{ReadQueue, Retries};
 #[derive(Debug, Default)]
 pub(crate) struct PageStore {
     /// Pages with messages that are in memory and not in their file.
-    unwritten: BTreeSet<PageId>,
+    unwritten: OrderedSet<PageId>,
     /// Pages that take no more messages and have not been handed to the disk for sealing.
-    closed: BTreeSet<PageId>,
+    closed: OrderedSet<PageId>,
     /// The files being written.
-    files: BTreeMap<PageId, Appender>,
+    files: OrderedMap<PageId, Appender>,
     /// Bytes in the files of open pages.
     open: u64,
     /// Bytes in the files of closed pages whose messages the journal still holds.
-    sealing: BTreeMap<PageId, u64>,
+    sealing: OrderedMap<PageId, u64>,
     /// Pages that have received a message in this turn.
-    touched: BTreeSet<PageId>,
+    touched: OrderedSet<PageId>,
     /// Addresses that have reached `page-limit-bytes` or `page-limit-messages`.
-    full: BTreeSet<AddressId>,
+    full: OrderedSet<AddressId>,
     /// Addresses whose producers are blocked until the disk catches up.
-    blocked: BTreeSet<Arc<str>>,
+    blocked: OrderedSet<Arc<str>>,
     /// Files of an earlier run whose pages are to be written again.
-    left_over: BTreeSet<PageId>,
+    left_over: OrderedSet<PageId>,
     /// Bytes handed to the disk and not yet written.
     write_backlog: u64,
 }
@@ -54,7 +54,7 @@ pub(crate) struct Depager {
     /// Where to continue among the marked queues, after the work budget has ended.
     next_to_depage: QueueId,
     /// Reads in progress, by page and offset.
-    reads: BTreeMap<(PageId, u64), Read>,
+    reads: OrderedMap<(PageId, u64), Read>,
     retries: Retries,
     /// Queues that wait until fewer reads are in progress.
     waiting: ReadQueue,

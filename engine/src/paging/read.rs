@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Page reads in progress: requests to the disk, retries after errors, and the order in which queues may read.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use hind_model::id::{PageId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 use super::{Depager, Read};
@@ -30,8 +31,8 @@ type Part = (PageId, u64);
 /// *Invariant*: `due` has each of them once.
 #[derive(Debug, Default)]
 pub(crate) struct Retries {
-    reads: BTreeMap<Part, Read>,
-    due: BTreeSet<(Instant, Part)>,
+    reads: OrderedMap<Part, Read>,
+    due: OrderedSet<(Instant, Part)>,
 }
 
 impl Retries {
@@ -64,7 +65,7 @@ impl Retries {
 #[derive(Debug, Default)]
 pub(crate) struct ReadQueue {
     order: VecDeque<QueueId>,
-    members: BTreeSet<QueueId>,
+    members: OrderedSet<QueueId>,
 }
 
 impl ReadQueue {

@@ -4,11 +4,10 @@
 //! A paged message is in the journal like any other, but stays in memory only until it is written to its page file. Once that
 //! file is synced, the journal drops the message.
 
-use std::collections::BTreeSet;
-
 use hind_model::address::settings::AddressFullPolicy;
 use hind_model::event::Block;
 use hind_model::id::{AddressId, ConnectionId, PageId};
+use hind_model::ordered::OrderedSet;
 
 use super::PageStore;
 use crate::address::pages::Stage;
@@ -63,7 +62,7 @@ impl PageStore {
             schedule_depage(cx, id);
         }
         let of = cx.state.pages.iter().map(|(_, page)| page.address);
-        for address in of.collect::<BTreeSet<_>>() {
+        for address in of.collect::<OrderedSet<_>>() {
             self.check_page_limit(&cx.state, address, turn);
         }
     }

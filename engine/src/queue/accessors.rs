@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What other modules read of a queue.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ConnectionId, MessageId, PageId, QueueId};
 use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
 
 use super::browse::Browser;
@@ -176,12 +176,12 @@ impl Queue {
     }
 
     /// Its consumers, without browsers.
-    pub(crate) fn consumers(&self) -> &BTreeMap<ConsumerKey, Box<Consumer>> {
+    pub(crate) fn consumers(&self) -> &OrderedMap<ConsumerKey, Box<Consumer>> {
         &self.consumers
     }
 
     /// Its browsers.
-    pub(crate) fn browsers(&self) -> &BTreeMap<ConsumerKey, Browser> {
+    pub(crate) fn browsers(&self) -> &OrderedMap<ConsumerKey, Browser> {
         &self.browsers
     }
 

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A consumer, its credit, and its unsettled deliveries.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use hind_model::command::{Credit, Deliveries, Settling};
 use hind_model::id::{
     ClientSessionId, ConnectionId, DeliveryId, MessageId, SessionId, SubscriptionId,
 };
 use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
 use smallvec::SmallVec;
 
@@ -72,9 +73,9 @@ pub struct Consumer {
     pub(crate) searched: Place,
     /// Matching messages that became available after the scan had passed them, keyed by nine minus the priority, and
     /// id. Some may have left the queue since.
-    pub(crate) returned: BTreeSet<(u8, MessageId)>,
+    pub(crate) returned: OrderedSet<(u8, MessageId)>,
     /// Messages that must not be redelivered to this consumer.
-    declined: BTreeSet<MessageId>,
+    declined: OrderedSet<MessageId>,
 }
 
 impl Consumer {
@@ -109,8 +110,8 @@ impl Consumer {
             last_acknowledged: 0,
             settled_at_check: None,
             scanned: Default::default(),
-            returned: BTreeSet::new(),
-            declined: BTreeSet::new(),
+            returned: OrderedSet::new(),
+            declined: OrderedSet::new(),
             searched: Place::default(),
         }
     }

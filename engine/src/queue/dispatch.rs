@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Chooses the next consumer and its next message: higher consumer priority first, round robin among equals.
 
-use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
+use hind_model::ordered::OrderedSet;
 
 use super::consumer::Consumer;
 use super::{Place, Queue};
@@ -385,7 +385,7 @@ impl Queue {
 /// A consumer's scan position, taken out of the consumer during the scan.
 struct Scan {
     scanned: [MessageId; 10],
-    returned: BTreeSet<(u8, MessageId)>,
+    returned: OrderedSet<(u8, MessageId)>,
     /// Whether the scan skipped a message of another consumer's group.
     has_skipped: bool,
 }

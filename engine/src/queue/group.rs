@@ -3,13 +3,13 @@
 //! Grouping). A consumer skips the groups of other consumers, so a slow one delays only its own.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::Arc;
 
 use hind_model::id::MessageId;
 use hind_model::message::properties::{PropertiesBuilder, Value};
 use hind_model::message::{Message, properties};
+use hind_model::ordered::OrderedMap;
 use rustc_hash::FxHasher;
 
 use super::{Entry, Queue};
@@ -29,9 +29,9 @@ const BUCKETS_MAX: u32 = 65_536;
 /// *Invariant*: both maps are bounded, and every consumer in them is on the queue.
 #[derive(Debug, Default)]
 pub struct Groups {
-    named: BTreeMap<Arc<str>, ConsumerKey>,
+    named: OrderedMap<Arc<str>, ConsumerKey>,
     /// The owners of the hash buckets.
-    buckets: BTreeMap<u32, ConsumerKey>,
+    buckets: OrderedMap<u32, ConsumerKey>,
     /// Whether a consumer has skipped a message of another consumer's group.
     pub(super) has_skipped: bool,
 }

@@ -6,12 +6,12 @@
 //! it. One that is being delivered cannot be removed, but is not redelivered either, except after a crash.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::id::MessageId;
 use hind_model::message::Message;
 use hind_model::message::properties::{self, Value};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::{Place, Queue};
 
@@ -20,11 +20,11 @@ use super::{Place, Queue};
 /// *Invariant*: every id here is on the queue.
 #[derive(Debug, Default)]
 pub(super) struct LastValues {
-    newest: BTreeMap<Arc<str>, MessageId>,
+    newest: OrderedMap<Arc<str>, MessageId>,
     /// Replaced messages, which are removed unless a consumer takes them first.
-    replaced: BTreeSet<MessageId>,
+    replaced: OrderedSet<MessageId>,
     /// Messages that were replaced while being delivered.
-    delivering: BTreeSet<MessageId>,
+    delivering: OrderedSet<MessageId>,
 }
 
 impl Queue {

@@ -35,13 +35,13 @@ pub(crate) mod slow_consumer;
 pub mod tally;
 pub(crate) mod update;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::address::queue_options;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
 use crate::compat::with_released_fields;
@@ -169,17 +169,17 @@ with_released_fields! {
         ring_len: usize,
         last_slow_check: Option<Box<LastCheck>>,
         /// Boxed, because most queues have one and a node of the map has space for eleven.
-        consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
+        consumers: OrderedMap<ConsumerKey, Box<Consumer>>,
         redistributor: Option<Box<Redistributor>>,
         /// The number of termini whose links are attached or may resume.
         sources: usize,
-        browsers: BTreeMap<ConsumerKey, Browser>,
+        browsers: OrderedMap<ConsumerKey, Browser>,
         /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
         /// [`Queue::consumer_changed`].
-        available: BTreeMap<i8, BTreeSet<ConsumerKey>>,
+        available: OrderedMap<i8, OrderedSet<ConsumerKey>>,
         /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
         /// queue.
-        scanning: BTreeSet<ConsumerKey>,
+        scanning: OrderedSet<ConsumerKey>,
         /// Per priority level: no consumer has scanned past this id. `None` until a consumer scans.
         scanned_max: Option<Box<[MessageId; 10]>>,
         last_served: Option<ConsumerKey>,
@@ -187,8 +187,8 @@ with_released_fields! {
         ready: Ready,
         /// Scheduled messages, collected during replay.
         scheduled_in_replay: Vec<MessageId>,
-        expiring: BTreeSet<(u64, MessageId)>,
-        scheduled: BTreeSet<(u64, MessageId)>,
+        expiring: OrderedSet<(u64, MessageId)>,
+        scheduled: OrderedSet<(u64, MessageId)>,
         ready_bytes: u64,
     }
 }
@@ -227,19 +227,19 @@ impl Queue {
             values: None,
             ring_len: 0,
             last_slow_check: None,
-            consumers: BTreeMap::new(),
+            consumers: OrderedMap::new(),
             redistributor: None,
             sources: 0,
-            browsers: BTreeMap::new(),
-            available: BTreeMap::new(),
-            scanning: BTreeSet::new(),
+            browsers: OrderedMap::new(),
+            available: OrderedMap::new(),
+            scanning: OrderedSet::new(),
             scanned_max: None,
             last_served: None,
             entries: IdMap::default(),
             ready: Ready::default(),
             scheduled_in_replay: Vec::new(),
-            expiring: BTreeSet::new(),
-            scheduled: BTreeSet::new(),
+            expiring: OrderedSet::new(),
+            scheduled: OrderedSet::new(),
             held: Tally::default(),
             delivering: Tally::default(),
             waiting: Tally::default(),

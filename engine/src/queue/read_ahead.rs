@@ -2,10 +2,9 @@
 //! Messages that were read ahead of the page cursor for consumers with a filter. Other consumers get them only when the
 //! cursor reaches them, which preserves each producer's order.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::{MessageId, PageId};
 use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
 
 use super::page_cursor::Place as InPage;
 use super::{Place, Queue};
@@ -19,9 +18,9 @@ use crate::storage::record::PagePlace;
 /// *Invariants*: `memory` is the sum over `found`, and over `by_finder`, which has no empty entry.
 #[derive(Debug, Default)]
 pub struct ReadAhead {
-    found: BTreeMap<(PageId, u32), Found>,
+    found: OrderedMap<(PageId, u32), Found>,
     memory: Ledger,
-    by_finder: BTreeMap<Option<ConsumerKey>, Ledger>,
+    by_finder: OrderedMap<Option<ConsumerKey>, Ledger>,
 }
 
 /// One message that was read ahead.

@@ -85,7 +85,8 @@ impl Ready {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
+
+    use hind_model::ordered::OrderedSet;
 
     use super::*;
 
@@ -113,7 +114,7 @@ mod tests {
     #[test]
     fn what_is_taken_from_the_middle_and_given_back_in_any_order_is_found_in_order() {
         let mut ready = Ready::default();
-        let mut expected = BTreeSet::new();
+        let mut expected = OrderedSet::new();
         for id in 1..=1_000 {
             ready.insert(4, MessageId(id));
             expected.insert(MessageId(id));

@@ -4,13 +4,13 @@
 //! The redistributor scans the queue and searches its pages like a consumer with a filter, so it examines no message twice. It is
 //! not among [`Queue::consumers`]: management, limits and auto-deletion do not see it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::command::Credit;
 use hind_model::id::{ConnectionId, ConsumerId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
+use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
 use smallvec::SmallVec;
 
@@ -53,7 +53,7 @@ impl Demand {
             (None, _) => true,
             (Some(_), None) => false,
             (Some(own), Some(others)) => {
-                let own = BTreeSet::from_iter(own.iter().map(Selector::text));
+                let own = OrderedSet::from_iter(own.iter().map(Selector::text));
                 others.iter().all(|it| own.contains(it.text()))
             }
         };

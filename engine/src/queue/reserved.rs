@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Messages of a shared subscription that are reserved for a disconnected client, which may already have received them.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::MessageId;
+use hind_model::ordered::OrderedMap;
 
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
@@ -11,7 +10,7 @@ use crate::address::ledger::Ledger;
 /// The reserved messages that came from pages. Other consumers cannot free their memory.
 #[derive(Debug, Default)]
 pub struct Reserved {
-    sizes: BTreeMap<MessageId, u64>,
+    sizes: OrderedMap<MessageId, u64>,
     memory: Ledger,
 }
 

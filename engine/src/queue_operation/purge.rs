@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Purges queues, a bounded number of messages per turn.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::remove::{remove_messages, remove_paged};
 use crate::context::Context;
@@ -18,7 +17,7 @@ const PORTION: usize = 2_048;
 #[derive(Debug, Default)]
 pub(crate) struct Purges {
     /// For each queue, the last message that is to be removed.
-    up_to: BTreeMap<QueueId, MessageId>,
+    up_to: OrderedMap<QueueId, MessageId>,
 }
 
 impl Purges {
@@ -95,7 +94,7 @@ pub(super) fn purge_pages(
     cx: &mut Context,
     id: QueueId,
     before: PageId,
-    kept: &BTreeSet<PagePlace>,
+    kept: &OrderedSet<PagePlace>,
     turn: &mut Turn<'_>,
 ) {
     let Some(queue) = cx.state.queues.get(id) else {
@@ -126,7 +125,7 @@ fn purge_part_of_page(
     cx: &mut Context,
     id: QueueId,
     page: PageId,
-    kept: &BTreeSet<PagePlace>,
+    kept: &OrderedSet<PagePlace>,
     turn: &mut Turn<'_>,
 ) {
     let share = cx.state.pages.get(page).and_then(|of| of.share(id));

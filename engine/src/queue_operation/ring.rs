@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deletes the pages that a ring queue no longer needs.
 
-use std::collections::BTreeSet;
-
 use hind_model::id::{AddressId, PageId, QueueId};
+use hind_model::ordered::OrderedSet;
 
 use super::purge::purge_pages;
 use crate::context::Context;
@@ -26,7 +25,7 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
         {
             // The queue itself displaces the messages that are already depaged.
             let read = queue.entries();
-            let kept: BTreeSet<_> = read.filter_map(|(_, entry)| entry.paged).collect();
+            let kept: OrderedSet<_> = read.filter_map(|(_, entry)| entry.paged).collect();
             let count = cx.state.message_count(id);
             purge_pages(cx, id, before, &kept, turn);
             let replaced = count.saturating_sub(cx.state.message_count(id));

@@ -310,10 +310,9 @@ impl Router<'_> {
         }
         self.cx.clear_alarm(id);
         let transacted = (id, MessageId(0))..=(id, MessageId(u64::MAX));
-        self.cx
-            .transacted
-            .extract_if(transacted, |_, _| true)
-            .for_each(drop);
+        while let Some((&key, _)) = self.cx.transacted.range(transacted.clone()).next() {
+            self.cx.transacted.remove(&key);
+        }
         self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
         self.own

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Creates what the configuration names, and deletes what has left it (`config-delete-addresses`, `config-delete-queues`).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::settings::DeletionPolicy;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::selector::Selector;
 
 use super::Router;
@@ -28,8 +28,8 @@ use crate::turn::Turn;
 /// The addresses and queues that are marked as configured.
 #[derive(Debug, Default)]
 pub(super) struct Configured {
-    pub addresses: BTreeSet<AddressId>,
-    pub queues: BTreeSet<QueueId>,
+    pub addresses: OrderedSet<AddressId>,
+    pub queues: OrderedSet<QueueId>,
 }
 
 /// The progress of applying the configuration, or a changed setting, to all addresses and queues.

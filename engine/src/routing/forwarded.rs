@@ -4,7 +4,6 @@
 //! This module decides which headers count, and leaves in [`ROUTE_TO`] only ids that [routing](super::named) may follow.
 //! A member's message has been acknowledged to its producer, so it is not refused or dropped because a queue is gone.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
@@ -17,6 +16,7 @@ use hind_model::message::properties::{
     is_forwarding_header,
 };
 use hind_model::message::{Message, PropertiesBuilder, Value};
+use hind_model::ordered::OrderedMap;
 
 use super::choose::takes;
 use super::cluster::relay::{relay, relayed_from};
@@ -222,7 +222,7 @@ fn routing_of(
 /// not name that node, so the first queue with the id that the address reaches is taken.
 fn bindings_of_third_node(cluster: &Cluster, message: &Message, ids: &[QueueId]) -> (Named, bool) {
     let (bindings, address) = (&cluster.bindings, split_fqqn(&message.address).0.into());
-    let mut found = BTreeMap::new();
+    let mut found = OrderedMap::new();
     for binding in bindings.reach(&address).flat_map(|(_, it)| bindings.of(it)) {
         let theirs = QueueId(binding.announced.id);
         if ids.binary_search(&theirs).is_ok() {

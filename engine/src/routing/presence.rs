@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The advisories that connections have left with the engine about themselves and their consumers.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::advisory::Presence;
 use hind_model::id::{ConnectionId, ConsumerId};
+use hind_model::ordered::OrderedMap;
 
 /// A connection, or one of its consumers.
 pub(super) type Subject = (ConnectionId, Option<ConsumerId>);
@@ -16,9 +16,9 @@ pub(super) type Subject = (ConnectionId, Option<ConsumerId>);
 #[derive(Debug, Default)]
 pub(super) struct Presences {
     /// The id under which each connection was announced.
-    connection_ids: BTreeMap<ConnectionId, Arc<str>>,
-    topics: BTreeMap<Subject, Arc<str>>,
-    by_topic: BTreeMap<Arc<str>, BTreeMap<Subject, Box<Presence>>>,
+    connection_ids: OrderedMap<ConnectionId, Arc<str>>,
+    topics: OrderedMap<Subject, Arc<str>>,
+    by_topic: OrderedMap<Arc<str>, OrderedMap<Subject, Box<Presence>>>,
 }
 
 impl Presences {
@@ -68,7 +68,7 @@ impl Presences {
 
     /// The number of subjects on a topic.
     pub fn count(&self, topic: &str) -> usize {
-        self.by_topic.get(topic).map_or(0, BTreeMap::len)
+        self.by_topic.get(topic).map_or(0, OrderedMap::len)
     }
 
     /// The subjects on the topics that `matches` accepts.

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Clients' commands that create, delete or query addresses and queues.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
@@ -11,6 +10,7 @@ use hind_model::command::{ResourceCommand, Send};
 use hind_model::event::{AddressFacts, Answer, Event, QueueFacts, Refusal};
 use hind_model::id::{ConnectionId, QueueId, SessionId, Ticket};
 use hind_model::message::{Body, Kind, Message};
+use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permission;
 
 use super::Router;
@@ -173,7 +173,7 @@ fn facts_of(cx: &Context, queue: &Queue) -> QueueFacts {
 fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFacts {
     let (name, _) = split_fqqn(asked);
     let address = cx.state.addresses.named(name);
-    let mut queues: BTreeSet<QueueId> = BTreeSet::new();
+    let mut queues: OrderedSet<QueueId> = OrderedSet::new();
     queues.extend(address.into_iter().flat_map(|address| &address.queues));
     if cx.settings.wildcard.is_wildcard(name) {
         let matching = cx.state.addresses.iter();

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Notifies connections of temporary destinations. An OpenWire client refuses to send to one that it has not heard of.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::advisory::{AdvisoryCommand, TemporaryChanges};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::message::reply_to::ReplyKind;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 type Events = Vec<(ConnectionId, Event)>;
 
@@ -23,17 +23,17 @@ const BACKLOG_MAX: usize = 65_536;
 /// *Invariants*: a watcher is in `of_all`, or in `of_name` for each of its names; no set in `of_name` is empty.
 #[derive(Debug, Default)]
 pub(super) struct TemporaryWatch {
-    destinations: BTreeMap<Arc<str>, ReplyKind>,
+    destinations: OrderedMap<Arc<str>, ReplyKind>,
     /// The most destinations that have existed at once. A connection that closes may delete them all in one turn.
     peak: usize,
-    watchers: BTreeMap<ConnectionId, Watcher>,
-    of_all: BTreeSet<ConnectionId>,
-    of_name: BTreeMap<Arc<str>, BTreeSet<ConnectionId>>,
+    watchers: OrderedMap<ConnectionId, Watcher>,
+    of_all: OrderedSet<ConnectionId>,
+    of_name: OrderedMap<Arc<str>, OrderedSet<ConnectionId>>,
 }
 
 #[derive(Debug, Default)]
 struct Watcher {
-    names: BTreeSet<Arc<str>>,
+    names: OrderedSet<Arc<str>>,
     unconfirmed: usize,
 }
 

@@ -2,11 +2,11 @@
 //! The accepted connections of a node that scales down. Clients leave at once; members stay until the end, and are then told
 //! the target.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
+use hind_model::ordered::OrderedSet;
 
 use super::link::Target;
 use crate::context::Context;
@@ -39,7 +39,7 @@ pub(super) fn clients(cx: &Context) -> impl Iterator<Item = ConnectionId> {
 /// Tells the clients that are not in `told` to leave, and returns whether any client is left.
 pub(super) fn dismiss(
     cx: &Context,
-    told: &mut BTreeSet<ConnectionId>,
+    told: &mut OrderedSet<ConnectionId>,
     turn: &mut Turn<'_>,
 ) -> bool {
     let mut is_any_left = false;

@@ -3,11 +3,11 @@
 //!
 //! Every step can be repeated, so after a lost connection the stages begin again at [`Stage::Queues`].
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::id::{ConnectionId, PreparedId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::scale_down::{Destination, Step};
 use hind_model::time::Instant;
 
@@ -84,7 +84,7 @@ pub(super) struct Departure {
     /// Messages from members are no longer taken.
     pub is_closed: bool,
     drain: Option<Drain>,
-    dismissed: BTreeSet<ConnectionId>,
+    dismissed: OrderedSet<ConnectionId>,
     moved: u64,
     branches: u64,
     passes: u32,
@@ -116,7 +116,7 @@ impl Departure {
             stops: false,
             is_closed: false,
             drain: None,
-            dismissed: BTreeSet::new(),
+            dismissed: OrderedSet::new(),
             moved: 0,
             branches: 0,
             passes: 0,

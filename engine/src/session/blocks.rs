@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The connections whose producers are blocked, and the reasons.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hind_model::event::{Block, Event};
 use hind_model::id::ConnectionId;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 /// The reasons that block producers, each with the connections that it blocks.
 ///
@@ -14,8 +13,8 @@ use hind_model::id::ConnectionId;
 /// *Invariant*: `reasons` has the number of reasons that block each connection, never 0.
 #[derive(Debug, Default)]
 pub(crate) struct Blocks {
-    held: BTreeMap<Block, BTreeSet<ConnectionId>>,
-    reasons: BTreeMap<ConnectionId, usize>,
+    held: OrderedMap<Block, OrderedSet<ConnectionId>>,
+    reasons: OrderedMap<ConnectionId, usize>,
 }
 
 impl Blocks {

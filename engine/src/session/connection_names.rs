@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The names by which reconnecting clients replace their former connections.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
+use hind_model::ordered::OrderedMap;
 
 /// A user, and the name that one of the user's clients has given its connection.
 type Key = (Arc<str>, Arc<str>);
@@ -14,8 +14,8 @@ type Key = (Arc<str>, Arc<str>);
 /// *Invariant*: the two maps are each other's inverse.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionNames {
-    by_name: BTreeMap<Key, ConnectionId>,
-    by_connection: BTreeMap<ConnectionId, Key>,
+    by_name: OrderedMap<Key, ConnectionId>,
+    by_connection: OrderedMap<ConnectionId, Key>,
 }
 
 impl ConnectionNames {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Counts of session metadata, for keys that must be unique such as a JMS client id.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
+
+use hind_model::ordered::OrderedMap;
 
 use super::Session;
 
@@ -11,7 +12,7 @@ use super::Session;
 /// *Invariant*: counts what is in `metadata` of all sessions; no count is 0.
 #[derive(Debug, Default)]
 pub(crate) struct MetadataCounts {
-    counts: BTreeMap<(Arc<str>, Arc<str>), usize>,
+    counts: OrderedMap<(Arc<str>, Arc<str>), usize>,
 }
 
 impl MetadataCounts {

@@ -2,9 +2,8 @@
 //! Settings that operators create through management. They survive a restart, and override the configured settings of the same
 //! match.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::SettingId;
+use hind_model::ordered::OrderedMap;
 
 use crate::storage::record::{SettingKind, SettingRecord};
 
@@ -12,7 +11,7 @@ use crate::storage::record::{SettingKind, SettingRecord};
 ///
 /// *Invariant*: kind and name identify a setting.
 #[derive(Debug, Default)]
-pub struct RuntimeSettings(pub(crate) BTreeMap<SettingId, SettingRecord>);
+pub struct RuntimeSettings(pub(crate) OrderedMap<SettingId, SettingRecord>);
 
 impl RuntimeSettings {
     /// The journal record of a setting.

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Security settings as JSON. They are set as a list of roles per permission, and shown as the permissions of each role.
 
-use std::collections::BTreeSet;
-
 use hind_model::json::Json;
+use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::{Permission, Permissions};
 
 use crate::failure::Failure;
@@ -65,7 +64,7 @@ pub(crate) fn of_lists<'a>(lists: impl Iterator<Item = Option<&'a str>>) -> Json
 /// Every role that has a permission, with its permissions in the order of [`ORDER`].
 pub(crate) fn roles(permissions: &Permissions) -> Vec<(String, [bool; 12])> {
     let named = ORDER.iter().flat_map(|it| permissions.roles(*it));
-    let named: BTreeSet<&String> = named.collect();
+    let named: OrderedSet<&String> = named.collect();
     let may = |role: &String| ORDER.map(|permission| permissions.roles(permission).contains(role));
     let roles = named.into_iter();
     roles.map(|role| (role.clone(), may(role))).collect()

@@ -2,11 +2,11 @@
 //! What a node stores about other brokers: the queues of message groups, deleted retained messages, unfinished scale-downs,
 //! and the connectors and bridges that management has created. FORMAT.md, "Cluster entries".
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::id::SettingId;
+use hind_model::ordered::OrderedMap;
 
 use crate::storage::Liveness;
 use crate::storage::record::{ClusterEntry, Key, Table};
@@ -65,8 +65,8 @@ impl ClusterEntries {
 /// *Invariants*: `by_key` indexes every entry of `by_id`; `bytes` is the sum of their weights.
 #[derive(Debug, Default)]
 pub(crate) struct Entries {
-    by_id: BTreeMap<SettingId, ClusterEntry>,
-    by_key: BTreeMap<Arc<str>, SettingId>,
+    by_id: OrderedMap<SettingId, ClusterEntry>,
+    by_key: OrderedMap<Arc<str>, SettingId>,
     bytes: usize,
 }
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The stored parts of large commits and XA branches. FORMAT.md, "Large commits".
 
-use std::collections::BTreeMap;
-
 use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
+use hind_model::ordered::OrderedMap;
 
 use super::prepared::{PreparedBranch, PreparedBranches};
 use crate::storage::record::{CommitPart, CommitPartRecord, PartKind, PreparedRecord, Record};
@@ -64,8 +63,8 @@ impl BranchName<'_> {
 
 impl PreparedBranches {
     /// The parts of all unfinished large commits.
-    pub(crate) fn commit_parts(&self) -> BTreeMap<u128, StoredParts> {
-        let mut commits = BTreeMap::<u128, StoredParts>::new();
+    pub(crate) fn commit_parts(&self) -> OrderedMap<u128, StoredParts> {
+        let mut commits = OrderedMap::<u128, StoredParts>::new();
         for (&part, &branch) in self.parts() {
             let stored = commits.entry(part.commit).or_default();
             stored.branches.push(branch);

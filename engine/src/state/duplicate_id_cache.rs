@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Duplicate detection: the last ids seen on each address (manual, chapter Duplicate Message Detection).
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::ordered::OrderedMap;
 use rustc_hash::FxHashMap;
 
 use crate::storage::record::DuplicateIdRecord;
@@ -15,7 +15,7 @@ use crate::storage::record::DuplicateIdRecord;
 /// *Invariant*: `by_sequence` has the sequences of all caches and no others.
 #[derive(Debug, Default)]
 pub struct DuplicateIdCaches {
-    by_address: BTreeMap<Arc<str>, DuplicateIdCache>,
+    by_address: OrderedMap<Arc<str>, DuplicateIdCache>,
     /// The address of each sequence. Compaction knows an id only by its sequence.
     by_sequence: FxHashMap<u64, Arc<str>>,
 }
@@ -25,8 +25,8 @@ pub struct DuplicateIdCaches {
 /// *Invariants*: both maps hold the same ids; never more than the limit given at insertion.
 #[derive(Debug, Default)]
 struct DuplicateIdCache {
-    by_age: BTreeMap<u64, Bytes>,
-    by_id: BTreeMap<Bytes, u64>,
+    by_age: OrderedMap<u64, Bytes>,
+    by_id: OrderedMap<Bytes, u64>,
 }
 
 impl DuplicateIdCaches {

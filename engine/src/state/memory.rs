@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Puts messages on queues and takes them off, and accounts for their memory.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::id::{AddressId, MessageId, QueueId};
 use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
 
 use super::State;
 use crate::address::ledger::{Ledger, OVERHEAD, weight};
@@ -194,7 +194,7 @@ impl State {
         }
         let mut total = self.memory_outside_addresses();
         for address in self.addresses.iter() {
-            let mut held: BTreeMap<MessageId, Vec<&Entry>> = BTreeMap::new();
+            let mut held: OrderedMap<MessageId, Vec<&Entry>> = OrderedMap::new();
             let queues = address.queues.iter().filter_map(|id| self.queues.get(*id));
             let deleted_queues = self.deleted();
             let queues = queues

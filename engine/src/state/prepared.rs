@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Prepared XA branches: the durable state of distributed transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_model::command::Send;
 use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 use hind_model::message::Message;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::State;
 use super::commit_part::BranchName;
@@ -25,7 +25,7 @@ pub struct PreparedBranch {
     /// Set for a part of a large commit.
     part: Option<CommitPart>,
     /// The messages that it sends, in order.
-    sends: BTreeMap<MessageId, PreparedSendRecord>,
+    sends: OrderedMap<MessageId, PreparedSendRecord>,
     /// Settlements that are not in the journal: of non-durable messages, or other than acknowledgements. A restart loses them,
     /// and the messages are delivered again.
     volatile: Vec<Operation>,
@@ -89,9 +89,9 @@ impl PreparedBranch {
 /// their messages; the ids of a branch's messages lie between its own id and that of the next branch.
 #[derive(Debug, Default)]
 pub struct PreparedBranches {
-    branches: BTreeMap<PreparedId, PreparedBranch>,
-    by_xid: BTreeMap<Xid, PreparedId>,
-    by_part: BTreeMap<CommitPart, PreparedId>,
+    branches: OrderedMap<PreparedId, PreparedBranch>,
+    by_xid: OrderedMap<Xid, PreparedId>,
+    by_part: OrderedMap<CommitPart, PreparedId>,
     memory: Ledger,
 }
 
@@ -113,7 +113,7 @@ impl PreparedBranches {
     }
 
     /// The ids of all parts.
-    pub(crate) fn parts(&self) -> &BTreeMap<CommitPart, PreparedId> {
+    pub(crate) fn parts(&self) -> &OrderedMap<CommitPart, PreparedId> {
         &self.by_part
     }
 
@@ -175,7 +175,7 @@ impl PreparedBranches {
     /// If one does not hold.
     pub fn check(&self) {
         let mut memory = Ledger::default();
-        let mut named = BTreeSet::new();
+        let mut named = OrderedSet::new();
         for (id, branch) in &self.branches {
             let next = self.branches.range(PreparedId(id.0 + 1)..).next();
             let next = next.map_or(u64::MAX, |(id, _)| id.0);
@@ -246,7 +246,7 @@ impl State {
 
     fn release_prepared_sends(
         &mut self,
-        sends: BTreeMap<MessageId, PreparedSendRecord>,
+        sends: OrderedMap<MessageId, PreparedSendRecord>,
         live: &mut Liveness,
     ) {
         self.work.spend_each(sends.len());

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's queues, indexed by id, name and user.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::{self, Unbounded};
 use std::sync::Arc;
 
 use hind_model::id::QueueId;
+use hind_model::ordered::OrderedMap;
 
 use crate::id_map::IdMap;
 use crate::queue::Queue;
@@ -17,8 +17,8 @@ use crate::storage::record::QueueRecord;
 #[derive(Debug, Default)]
 pub struct Queues {
     by_id: IdMap<QueueId, Box<Queue>>,
-    by_name: BTreeMap<Arc<str>, QueueId>,
-    by_user: BTreeMap<Arc<str>, usize>,
+    by_name: OrderedMap<Arc<str>, QueueId>,
+    by_user: OrderedMap<Arc<str>, usize>,
     /// Bytes of all names.
     names: u64,
 }

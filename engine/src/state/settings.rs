@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Combines the configuration with the settings that operators have created at run time.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{AddressId, SettingId};
+use hind_model::ordered::OrderedMap;
 use hind_model::settings::ClusterSettings;
 use hind_model::settings::matches::MatchSet;
 
@@ -19,7 +19,7 @@ use crate::storage::record::{Key, SettingKind, SettingRecord, Table, level_2};
 /// One merged value for all addresses that have the same matches.
 #[derive(Debug, Default)]
 pub(super) struct MergedSettings {
-    by_matches: BTreeMap<MatchSet, Arc<AddressSettings>>,
+    by_matches: OrderedMap<MatchSet, Arc<AddressSettings>>,
 }
 
 impl MergedSettings {

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Attaches a link to its terminus, stealing it from a link whose connection is not yet known to be dead [AMQP 2.6.1].
 
-use std::collections::BTreeSet;
-
 use hind_model::event::{Answer, Event, Refusal};
+use hind_model::ordered::OrderedSet;
 use hind_model::terminus::{End, Resumed, TerminusAttach};
 
 use super::Termini;
@@ -108,7 +107,7 @@ impl Termini {
             session: attach.session,
             stage: Stage::Attached(link),
             source: None,
-            accepted: BTreeSet::new(),
+            accepted: OrderedSet::new(),
         }))
     }
 

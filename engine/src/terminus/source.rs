@@ -2,11 +2,10 @@
 //! A source terminus: reserves its consumer's unsettled deliveries, and keeps alive a queue that would end with that
 //! consumer.
 
-use std::collections::BTreeMap;
-
 use hind_model::command::{ConsumerOpen, Deliveries, Outcome, Settle, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{DeliveryId, QueueId};
+use hind_model::ordered::OrderedMap;
 use hind_model::terminus::{Resumed, Tags, TerminusAttach};
 
 use crate::consumer_key::ConsumerKey;
@@ -89,7 +88,7 @@ impl Source {
         turn: &mut Turn<'_>,
     ) -> Resumed {
         let (tags, unsettled) = (self.tags, std::mem::take(&mut self.unsettled));
-        let named: BTreeMap<_, _> = attach
+        let named: OrderedMap<_, _> = attach
             .unsettled
             .iter()
             .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))

@@ -2,9 +2,8 @@
 //! A target terminus: remembers accepted deliveries until the sender settles them, so that a lost reply causes no
 //! duplicate.
 
-use std::collections::BTreeSet;
-
 use hind_model::event::Refusal;
+use hind_model::ordered::OrderedSet;
 use hind_model::terminus::{Resumed, Tag, TerminusAttach};
 
 use super::Termini;
@@ -16,7 +15,7 @@ impl Terminus {
     /// Forgets the deliveries that the sender no longer lists, which it has settled [AMQP 2.6.13], and reports the rest.
     pub(super) fn resume_target(&mut self, attach: &TerminusAttach) -> Resumed {
         if !attach.is_incomplete {
-            let named: BTreeSet<&Tag> = attach.unsettled.iter().map(|(tag, _)| tag).collect();
+            let named: OrderedSet<&Tag> = attach.unsettled.iter().map(|(tag, _)| tag).collect();
             self.accepted.retain(|tag| named.contains(tag));
         }
         Resumed::listing(self.accepted.iter().cloned(), attach.room)

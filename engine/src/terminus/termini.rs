@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The registry of termini, indexed by name and by stage.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, SessionId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::terminus::{Expiry, Tag};
 use hind_model::time::Instant;
 
@@ -49,7 +49,7 @@ pub(super) struct Terminus {
     /// `None` for a target.
     pub source: Option<Source>,
     /// The deliveries that a target has accepted and its sender has not settled.
-    pub accepted: BTreeSet<Tag>,
+    pub accepted: OrderedSet<Tag>,
 }
 
 impl Terminus {
@@ -68,8 +68,8 @@ pub(super) type Place = (Stage, u64);
 /// *Invariants*: both maps hold the same termini; a link has at most one; `weight` is the sum of their weights.
 #[derive(Debug, Default)]
 pub(crate) struct Termini {
-    by_stage: BTreeMap<Place, Box<Terminus>>,
-    by_name: BTreeMap<Name, Place>,
+    by_stage: OrderedMap<Place, Box<Terminus>>,
+    by_name: OrderedMap<Name, Place>,
     last: u64,
     weight: u64,
 }
@@ -131,7 +131,7 @@ impl Termini {
         }
     }
 
-    fn accepted(&mut self, link: ConsumerKey) -> Option<&mut BTreeSet<Tag>> {
+    fn accepted(&mut self, link: ConsumerKey) -> Option<&mut OrderedSet<Tag>> {
         let place = self.of(link)?;
         Some(&mut self.by_stage.get_mut(&place)?.accepted)
     }

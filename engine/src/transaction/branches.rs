@@ -7,10 +7,9 @@
 //!              End ─▶ idle ─▶ Prepare, Commit in one phase, Rollback
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId, TransactionId, Xid};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 use hind_model::xa::XaError;
 
@@ -31,7 +30,7 @@ struct Branch {
     /// A session has suspended the branch, which must be resumed or ended.
     suspended: bool,
     /// The open sessions that have been associated with the branch. If one of them is lost, the branch is rolled back.
-    participants: BTreeSet<(ConnectionId, SessionId)>,
+    participants: OrderedSet<(ConnectionId, SessionId)>,
 }
 
 /// All branches that are not prepared.
@@ -39,8 +38,8 @@ struct Branch {
 /// *Invariant*: `deadlines` has one entry for each branch.
 #[derive(Debug, Default)]
 pub(crate) struct Branches {
-    by_xid: BTreeMap<Xid, Branch>,
-    deadlines: BTreeSet<(Instant, Xid)>,
+    by_xid: OrderedMap<Xid, Branch>,
+    deadlines: OrderedSet<(Instant, Xid)>,
 }
 
 impl Branches {
@@ -161,7 +160,7 @@ impl Transactions {
         let branch = Branch {
             transaction: Transaction::new(session, deadline),
             suspended: false,
-            participants: BTreeSet::new(),
+            participants: OrderedSet::new(),
         };
         self.branches.by_xid.insert(xid.clone(), branch);
         self.branches.deadlines.insert((deadline, xid.clone()));

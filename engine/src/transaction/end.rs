@@ -2,13 +2,13 @@
 //! Commit and rollback of the operations of any transaction. A commit is one atomic unit in the journal, unless it
 //! is [large](super::large_commit).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_model::command::Outcome;
 use hind_model::event::{Conclusion, Refusal};
 use hind_model::id::{ConnectionId, QueueId, SessionId};
+use hind_model::ordered::OrderedSet;
 
 use super::keep;
 use crate::context::unfinished::{SettlementKind, Settlements};
@@ -31,7 +31,7 @@ pub(super) fn commit_refusal(
     copies: u64,
     turn: &Turn<'_>,
 ) -> Option<Refusal> {
-    let duplicate = || duplicate_refusal(state, &transaction.operations, &mut BTreeSet::new());
+    let duplicate = || duplicate_refusal(state, &transaction.operations, &mut OrderedSet::new());
     early_refusal(state, flow, transaction, copies, turn).or_else(duplicate)
 }
 
@@ -51,7 +51,7 @@ pub(super) fn early_refusal(
 pub(super) fn duplicate_refusal(
     state: &State,
     operations: &[Operation],
-    own: &mut BTreeSet<(Arc<str>, Bytes)>,
+    own: &mut OrderedSet<(Arc<str>, Bytes)>,
 ) -> Option<Refusal> {
     for operation in operations {
         let Operation::Send(send) = operation else {
@@ -171,7 +171,7 @@ pub(crate) fn undo_operations(
 
 /// The queues whose messages the operations settle.
 fn settled_queues(operations: &[Operation]) -> Vec<QueueId> {
-    let mut queues = BTreeSet::new();
+    let mut queues = OrderedSet::new();
     for operation in operations {
         if let Operation::Settle { queue, .. } = operation {
             queues.insert(*queue);

@@ -2,11 +2,10 @@
 //! Deliveries that stay with their consumer after a rollback, because its client redelivers them by itself
 //! ([`KeepOnRollback`](hind_model::command::ConsumerCommand::KeepOnRollback)).
 
-use std::collections::BTreeMap;
-
 use hind_model::command::Deliveries;
 use hind_model::event::{Concluded, Conclusion, Event};
 use hind_model::id::{DeliveryId, MessageId, QueueId};
+use hind_model::ordered::OrderedMap;
 
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
@@ -66,7 +65,7 @@ pub(super) fn conclude(
     if cx.transacted.is_empty() {
         return;
     }
-    let mut concluded: BTreeMap<ConsumerKey, Vec<DeliveryId>> = BTreeMap::new();
+    let mut concluded: OrderedMap<ConsumerKey, Vec<DeliveryId>> = OrderedMap::new();
     // Newest first: each delivery is then restored at the front, and no others have to move.
     messages.reverse();
     messages.retain(|message| {

@@ -5,12 +5,13 @@
 //! applied in order. After a crash or failover, the parts are applied if the last one is among them and discarded if not.
 //! The parts of a [large XA branch](super::large_branch) are stored, applied and discarded in the same way.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_model::event::{Answer, Event, Prepared, Refusal};
 use hind_model::id::{ConnectionId, PreparedId, QueueId, SessionId, Ticket, Xid};
+use hind_model::ordered::OrderedSet;
 use hind_model::xa::XaError;
 
 use super::commit::release_bodies;
@@ -82,7 +83,7 @@ enum Phase {
     /// Ends when all operations are in parts, or one is refused.
     Storing {
         operations: VecDeque<Operation>,
-        duplicate_ids: BTreeSet<(Arc<str>, Bytes)>,
+        duplicate_ids: OrderedSet<(Arc<str>, Bytes)>,
         /// `None` for a commit.
         preparing: Option<Preparing>,
     },
@@ -168,7 +169,7 @@ impl LargeCommits {
         let bytes = transaction.bytes;
         let phase = Phase::Storing {
             operations: transaction.operations.into(),
-            duplicate_ids: BTreeSet::new(),
+            duplicate_ids: OrderedSet::new(),
             preparing: prepares.map(|xid| Preparing { xid, bytes }),
         };
         self.commits
@@ -358,7 +359,7 @@ impl LargeCommit {
             .parts
             .iter()
             .filter_map(|id| cx.state.prepared().get(*id));
-        let mut queues = BTreeSet::new();
+        let mut queues = OrderedSet::new();
         queues.extend(parts.flat_map(|(_, part)| part.settled_queues()));
         self.suspended = Vec::from_iter(queues);
         cx.suspend_queues(&self.suspended);

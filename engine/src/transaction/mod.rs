@@ -15,9 +15,8 @@ pub(crate) mod scaled_down;
 pub(crate) mod withdraw;
 pub mod xa;
 
-use std::collections::BTreeSet;
-
 use hind_model::id::{ConnectionId, TransactionId};
+use hind_model::ordered::OrderedSet;
 use hind_model::time::Instant;
 
 use branches::Branches;
@@ -42,7 +41,7 @@ pub(crate) struct Transactions {
     /// The XA commands that name a branch while it is being prepared in parts. Their connections wait.
     postponed: Vec<Request>,
     /// When each local transaction times out.
-    deadlines: BTreeSet<(Instant, ConnectionId, TransactionId)>,
+    deadlines: OrderedSet<(Instant, ConnectionId, TransactionId)>,
 }
 
 impl Transactions {

@@ -2,12 +2,12 @@
 //! Prepares XA branches. A prepared branch stores its sends, which are routed at commit. The messages that it acknowledges
 //! stay on their queues, reserved.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::command::{Outcome, Send};
 use hind_model::event::Prepared;
 use hind_model::id::{ConnectionId, MessageId, PreparedId, QueueId, SessionId, Xid};
+use hind_model::ordered::OrderedMap;
 use hind_model::xa::XaError;
 
 use super::Transactions;
@@ -32,7 +32,7 @@ struct Preparation {
     /// The settlements that are not: those of non-durable messages, and outcomes other than acceptance.
     volatile: Vec<Operation>,
     /// Messages that move from pages to the journal, so that the branch keeps no page alive.
-    unpaged: BTreeMap<MessageId, MessageRecord>,
+    unpaged: OrderedMap<MessageId, MessageRecord>,
     /// The queue and the producer's connection of each moved message.
     moved: Vec<(QueueId, MessageId, ConnectionId)>,
 }

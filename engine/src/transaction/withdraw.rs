@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deliveries that leave a transaction before it is rolled back, and so stay with their consumers [AMQP 4.4.4.2].
 
-use std::collections::BTreeMap;
-
 use hind_model::command::Outcome;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
+use hind_model::ordered::OrderedMap;
 
 use crate::context::Context;
 use crate::session::transaction::Operation;
@@ -16,7 +15,7 @@ pub(crate) fn withdraw_deliveries(
     id: TransactionId,
     deliveries: &[(ConsumerId, DeliveryId, MessageId)],
 ) {
-    let mut wanted: BTreeMap<_, _> = deliveries
+    let mut wanted: OrderedMap<_, _> = deliveries
         .iter()
         .filter_map(|&(consumer, delivery, message)| {
             let key = (from, consumer);

@@ -5,10 +5,10 @@
 //! announces itself and receives the topology. While a member's active broker cannot be reached its backup is dialled too,
 //! because a backup that has taken over may know no address of this node.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::ordered::OrderedMap;
 use hind_model::outgoing::{Dial, OutgoingId, Request, Task};
 use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
@@ -36,7 +36,7 @@ const OUTAGE_REMINDER: Duration = Duration::from_secs(600);
 pub(super) struct Links {
     credentials: Credentials,
     plans: Vec<Plan>,
-    links: BTreeMap<Arc<str>, Link>,
+    links: OrderedMap<Arc<str>, Link>,
     /// The number of the last attempt.
     attempts: u64,
     is_active: bool,
@@ -306,8 +306,8 @@ impl Links {
     }
 
     /// The addresses to keep a link to, each with the first plan that names it.
-    fn wanted(&self, topology: &Topology) -> BTreeMap<Arc<str>, usize> {
-        let mut wanted = BTreeMap::new();
+    fn wanted(&self, topology: &Topology) -> OrderedMap<Arc<str>, usize> {
+        let mut wanted = OrderedMap::new();
         for (index, plan) in self.plans.iter().enumerate() {
             let members = topology.members.iter();
             let members = members.filter(|it| !plan.is_direct_only || self.is_direct(plan, it));
@@ -409,7 +409,7 @@ impl Links {
     }
 }
 
-fn find(links: &mut BTreeMap<Arc<str>, Link>, number: u64) -> Option<(&Arc<str>, &mut Link)> {
+fn find(links: &mut OrderedMap<Arc<str>, Link>, number: u64) -> Option<(&Arc<str>, &mut Link)> {
     let mut links = links.iter_mut();
     links.find(|(_, link)| link.attempt() == Some(number))
 }

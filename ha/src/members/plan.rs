@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which brokers a cluster connection keeps a link to.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::settings::Factor;
 use hind_model::ha::cluster::{ClusterConnection, Peers};
 use hind_model::ha::connector::Connector;
+use hind_model::ordered::OrderedSet;
 use hind_model::outgoing::Timeouts;
 use hind_model::topology;
 
@@ -22,7 +22,7 @@ pub(super) struct Plan {
     /// The name of the discovery group.
     pub group: Option<Arc<str>>,
     /// The addresses that the discovery group has found.
-    pub discovered: BTreeSet<Arc<str>>,
+    pub discovered: OrderedSet<Arc<str>>,
     /// `allow-direct-connections-only`.
     pub is_direct_only: bool,
     /// The parameters of this broker's own connector, which apply to an address that is not configured.
@@ -57,7 +57,7 @@ impl Plan {
         Self {
             configured: configured.collect(),
             group: group.map(|name| name.as_str().into()),
-            discovered: BTreeSet::new(),
+            discovered: OrderedSet::new(),
             is_direct_only,
             parameters: parameters(&connection.connector),
             timeouts: Timeouts {

@@ -37,9 +37,10 @@ mod status;
 mod topology;
 mod voter_change;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use hind_engine::storage::{Branch, Level, PeerSynced, Position};
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
 pub use crate::event::{CheckEvent, HaEvent};
@@ -98,7 +99,7 @@ struct Peer {
 pub struct Pair {
     settings: PairSettings,
     role: Role,
-    links: BTreeMap<LinkId, Peer>,
+    links: OrderedMap<LinkId, Peer>,
     /// The link to the other broker of the pair.
     partner: Option<LinkId>,
     writing: Option<AfterWrite>,
@@ -121,7 +122,7 @@ pub struct Pair {
     /// Under `available`: when this broker becomes active if it finds no peer.
     no_peer_until: Option<Instant>,
     /// The reasons for which peers were refused. Each is logged once.
-    refused: BTreeSet<&'static str>,
+    refused: OrderedSet<&'static str>,
     /// When this broker, without a peer, first refused one that may belong to another pair.
     strangers_since: Option<Instant>,
     /// An operator has asked for an orderly stop.
@@ -154,7 +155,7 @@ impl Pair {
             candidates: Candidates::default(),
             step_out_sent: false,
             role: Role::Starting,
-            links: BTreeMap::new(),
+            links: OrderedMap::new(),
             partner: None,
             writing: None,
             held: VecDeque::new(),
@@ -162,7 +163,7 @@ impl Pair {
             arbitration: Arbitration::default(),
             probe: None,
             no_peer_until: None,
-            refused: BTreeSet::new(),
+            refused: OrderedSet::new(),
             strangers_since: None,
             stopping: false,
             reported_level: Level::HIGHEST,

@@ -3,9 +3,9 @@
 //!
 //! A voter only compares ballots and times leases. The [proposer](super::proposer) makes one register of several voters.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 
 use crate::arbiter::Register;
@@ -93,7 +93,7 @@ struct NodeVote {
 /// granted.
 #[derive(Clone, Debug, Default)]
 pub struct Voter {
-    nodes: BTreeMap<NodeId, NodeVote>,
+    nodes: OrderedMap<NodeId, NodeVote>,
 }
 
 impl Voter {

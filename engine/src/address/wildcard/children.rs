@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The children of a node of the address tree, by their literal word.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
+
+use hind_model::ordered::OrderedMap;
 
 use super::NodeId;
 
@@ -12,7 +13,7 @@ pub(super) enum Children {
     #[default]
     None,
     One(Box<str>, NodeId),
-    Many(BTreeMap<Box<str>, NodeId>),
+    Many(OrderedMap<Box<str>, NodeId>),
 }
 
 impl Children {
@@ -50,7 +51,9 @@ impl Children {
     pub fn insert(&mut self, word: &str, child: NodeId) {
         *self = match std::mem::take(self) {
             Self::None => Self::One(word.into(), child),
-            Self::One(first, id) => Self::Many([(first, id), (word.into(), child)].into()),
+            Self::One(first, id) => {
+                Self::Many(OrderedMap::from_iter([(first, id), (word.into(), child)]))
+            }
             Self::Many(mut all) => {
                 all.insert(word.into(), child);
                 Self::Many(all)

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's operations that list and close connections, sessions and consumers.
 
-use std::collections::BTreeSet;
-
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::json::Json;
+use hind_model::ordered::OrderedSet;
 
 use crate::management::Close;
 use crate::management::handler::{Handler, operation, overload};
@@ -84,7 +83,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let syntax = call.router.cx.settings.wildcard;
         let consumers = consumer_rows(call.router.cx, ALL);
         let there = consumers.filter(|it| syntax.matches(address, &it.address));
-        let clients: BTreeSet<_> = there.map(|it| it.session.connection.id).collect();
+        let clients: OrderedSet<_> = there.map(|it| it.session.connection.id).collect();
         call.close_connections(|it| clients.contains(&it.id))
     }),
     operation("closeSessionWithID", |call, (), with| {

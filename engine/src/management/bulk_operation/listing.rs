@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The result of an operation that lists or counts messages, built as the messages are examined.
 
-use std::collections::BTreeMap;
-
 use hind_model::id::MessageId;
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::message::properties::ORIGINAL_QUEUE;
+use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
 
 use crate::management::details::{Extent, to_details};
@@ -59,7 +58,7 @@ pub(in crate::management) struct Listing {
     form: Form,
     filter: Option<Selector>,
     rows: Vec<Json>,
-    counts: BTreeMap<String, u64>,
+    counts: OrderedMap<String, u64>,
     is_truncated: bool,
 }
 
@@ -77,7 +76,7 @@ impl Listing {
             form,
             filter,
             rows: Vec::new(),
-            counts: BTreeMap::new(),
+            counts: OrderedMap::new(),
             is_truncated: false,
         }
     }

@@ -6,11 +6,10 @@ mod availability;
 mod permission;
 mod rows;
 
-use std::collections::BTreeMap;
-
 use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::json::Json;
 use hind_model::management::{self as api, Answer, Caller, Cause, Fault, Kind};
+use hind_model::ordered::OrderedMap;
 use hind_model::settings::MessageRbac;
 
 use super::audit::audit_call;
@@ -35,7 +34,7 @@ pub type Answered = (Ticket, Result<Answer, Fault>);
 
 /// The queries that have not been answered.
 #[derive(Debug, Default)]
-pub(super) struct Queries(BTreeMap<ConnectionId, Unanswered>);
+pub(super) struct Queries(OrderedMap<ConnectionId, Unanswered>);
 
 #[derive(Debug)]
 struct Unanswered {

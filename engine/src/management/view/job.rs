@@ -2,13 +2,13 @@
 //! Builds a list or one page of it, a portion of the rows per turn. Rows that change meanwhile show their latest values.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
+use hind_model::ordered::OrderedMap;
 
 use super::{List, Query};
 use crate::address::registry::Address;
@@ -59,7 +59,7 @@ pub(super) struct Listing<T: Row> {
     /// How many rows have matched the filter.
     count: usize,
     /// The first `end` of them in the sort order; among equals, in the order in which they were visited.
-    kept: BTreeMap<(Rank, usize), T::Handle>,
+    kept: OrderedMap<(Rank, usize), T::Handle>,
     /// The rows of the page so far, separated by commas.
     text: String,
 }
@@ -87,7 +87,7 @@ impl<T: Row> Listing<T> {
             end: skipped.saturating_add(size),
             cursor: Some(T::Cursor::default()),
             count: 0,
-            kept: BTreeMap::new(),
+            kept: OrderedMap::new(),
             text: String::new(),
         }
     }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Routes a message of a group to the queues that the [grouping handler](crate::cluster::grouping_handler) has assigned to it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
@@ -11,6 +10,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::message::Message;
 use hind_model::message::properties::ROUTE_TO;
+use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 use smallvec::SmallVec;
 
@@ -186,7 +186,7 @@ impl Cluster {
         let mut covered = Vec::from_iter(choices.iter().flat_map(|it| it.local.iter().copied()));
         covered.sort_unstable();
         // A queue without a counterpart needs a decision too, because it may get one while the group lasts.
-        let mut alone: BTreeMap<(&str, bool), SmallVec<[Candidate<'_>; 1]>> = BTreeMap::new();
+        let mut alone: OrderedMap<(&str, bool), SmallVec<[Candidate<'_>; 1]>> = OrderedMap::new();
         for queue in reach.iter().filter_map(|id| cx.state.queues.get(*id)) {
             if may_be_shared(queue)
                 && covered.binary_search(&queue.id()).is_err()

@@ -4,11 +4,11 @@
 //! A change of consumers marks a queue, [`Cluster::review_queues`] starts its redistributor after `redistribution-delay`, and dispatch
 //! then calls [`redistribute`].
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, QueueId};
+use hind_model::ordered::OrderedSet;
 use hind_model::time::Instant;
 use smallvec::SmallVec;
 
@@ -193,7 +193,7 @@ impl Cluster {
         }
         for member in full {
             let stall = redistribution.stalled.entry(member).or_insert(Stall {
-                queues: BTreeSet::new(),
+                queues: OrderedSet::new(),
                 until: Some(now.after(STALL_MAX)),
             });
             stall.queues.insert(id);

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Tracks which records are live, where they are, and which segment can be released. FORMAT.md, "Compaction".
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use hind_model::id::PageId;
+use hind_model::ordered::OrderedMap;
 
 use super::locations::{Location, Locations};
 use crate::storage::Position;
@@ -21,7 +22,7 @@ use crate::storage::request::Segment;
 pub struct Liveness {
     locations: Locations,
     /// Per open page, bytes per segment.
-    pins: BTreeMap<PageId, BTreeMap<Segment, u64>>,
+    pins: OrderedMap<PageId, OrderedMap<Segment, u64>>,
     segments: VecDeque<Usage>,
     live_bytes: u64,
     total_bytes: u64,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The location of each live key's latest record. There is an entry per journal message, so entries are packed.
 
-use std::collections::BTreeMap;
+use hind_model::ordered::OrderedMap;
 
 use super::head::generation;
 use crate::id_map::IdMap;
@@ -22,7 +22,7 @@ pub(super) struct Location {
 pub(super) struct Locations {
     /// The kinds of keys that can number millions; see [`numerous`].
     by_kind: [IdMap<u64, Packed>; KINDS],
-    others: BTreeMap<Key, Packed>,
+    others: OrderedMap<Key, Packed>,
     newest: Segment,
 }
 
