@@ -135,9 +135,13 @@ seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12
     20000000 30000000 40000000 43000000 50000000 60000000 65000000
     1500000 11500000 15500000 20500000 31500000 41500000 50500000)
 
-# seeds PLAIN EACH COMMAND…: runs the simulator with PLAIN plain seeds and EACH seeds of every other kind.
+# seeds PLAIN EACH COMMAND…: runs the simulator with PLAIN plain seeds and EACH seeds of every other kind, but not with those
+# that the long tests run.
 seeds() {
-    local first
-    "${@:3}" --count "$1"
-    for first in "${seed_kinds[@]}"; do "${@:3}" --seeds "$first..$((first + $2))"; done
+    local first tested count
+    for first in 0 "${seed_kinds[@]}"; do
+        tested=$(awk -v first="$first" '$1 == first { print $2 }' conformance/src/simulator/tested_seeds.txt)
+        count=$((first == 0 ? $1 : $2))
+        if ((${tested:=0} < count)); then "${@:3}" --seeds "$((first + tested))..$((first + count))"; fi
+    done
 }

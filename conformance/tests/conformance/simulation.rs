@@ -1,10 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulator as a test: 500 seeds, every seed that ever failed, proof that a seed is a whole run and nothing else,
-//! and proof that the checks find bugs that were put in on purpose.
+//! The simulator as a test: seeds of every kind, the seeds that once failed, proof that a seed is a whole run and nothing
+//! else, and proof that the checks find bugs that were put in on purpose.
+//!
+//! By default a test runs seeds only until nine tenths of the events that it names have happened, because the rest may
+//! take hundreds. With `HIND_LONG_TESTS=1` it runs all seeds of `tested_seeds.txt`, and demands every event.
 
-use std::time::Instant;
+use std::ops::Range;
+use std::panic::catch_unwind;
 
 use hind_conformance::simulator::amqp;
+use hind_conformance::simulator::check::Violation;
 use hind_conformance::simulator::cluster;
 use hind_conformance::simulator::core;
 use hind_conformance::simulator::counters::Counters;
@@ -15,24 +20,12 @@ use hind_conformance::simulator::disk::loss::Loss;
 use hind_conformance::simulator::limits::Limits;
 use hind_conformance::simulator::mqtt;
 use hind_conformance::simulator::planted::Planted;
-use hind_conformance::simulator::seeds::{self, Outcome, Seeds};
+use hind_conformance::simulator::seeds::{self, Seeds};
 use hind_conformance::simulator::world::{self, Options};
 
-/// Seeds every `cargo test` runs.
-const BUDGET: u64 = 500;
-/// Seeds with little memory, so that nearly everything goes through pages, every `cargo test` runs.
-const LIMITED_BUDGET: u64 = 40;
-/// Seeds with clients of MQTT beside those of STOMP every `cargo test` runs.
-const MQTT_BUDGET: u64 = 60;
-/// Seeds with message groups, a last-value queue and a ring every `cargo test` runs.
-const KINDS_BUDGET: u64 = 40;
-/// Seeds with clients of Core beside those of STOMP every `cargo test` runs.
-const CORE_BUDGET: u64 = 40;
-/// Seeds with clients of AMQP every `cargo test` runs, and as many with them beside others.
-const AMQP_BUDGET: u64 = 60;
-/// Seeds with a replicated pair every `cargo test` runs, and a third as many of each other kind.
-const PAIR_BUDGET: u64 = 45;
-/// What has to happen to pairs within that.
+use crate::is_long;
+
+/// What has to happen to pairs.
 const OF_PAIRS: [&str; 11] = [
     "pair.cut",
     "pair.fork",
@@ -46,9 +39,7 @@ const OF_PAIRS: [&str; 11] = [
     "pair.set_aside",
     "pair.takes_over",
 ];
-/// Seeds with a cluster every `cargo test` runs.
-const CLUSTER_BUDGET: u64 = 40;
-/// What has to happen to clusters within that.
+/// What has to happen to clusters.
 const OF_CLUSTERS: [&str; 23] = [
     "cluster.address_blocked",
     "cluster.commit",
@@ -74,13 +65,11 @@ const OF_CLUSTERS: [&str; 23] = [
     "crossed.to_subscription",
     "crossed.two_hops",
 ];
-/// Seeds with a node that scales down every `cargo test` runs.
-const SCALE_DOWN_BUDGET: u64 = 20;
 /// Seeds within which a planted bug has to be found, and one that shows in pages only.
 const PLANTED_BUDGET: u64 = 200;
 const PLANTED_IN_PAGES_BUDGET: u64 = 500;
 
-/// What clients do and meet; every one of it has to happen within the budget.
+/// What clients do and meet; all of it has to happen.
 const EXERCISED: [&str; 183] = [
     "command.abort",
     "command.ack",
@@ -267,98 +256,151 @@ const EXERCISED: [&str; 183] = [
     "check.transactions_in_doubt",
 ];
 
+/// The lines of a list that begin with a seed: the seed, and the rest.
+fn listed(list: &str) -> impl Iterator<Item = (u64, &str)> {
+    let lines = list
+        .lines()
+        .filter(|line| !line.starts_with('#') && !line.trim().is_empty());
+    lines.map(|line| {
+        let (seed, rest) = line.split_once(' ').expect("a seed and a text");
+        (seed.parse().expect("a seed is a number"), rest)
+    })
+}
+
+/// How many seeds from this one on the long run takes.
+fn long_count(first: u64) -> u64 {
+    let mut kinds = listed(include_str!("../../src/simulator/tested_seeds.txt"));
+    let (_, count) = kinds
+        .find(|(seed, _)| *seed == first)
+        .expect("the kind is listed");
+    count.parse().expect("a count is a number")
+}
+
 /// So many seeds from that one on break no promise.
-fn pass(first: u64, budget: u64) -> Outcome {
-    let mut outcome = seeds::run(Seeds {
+fn pass(first: u64, count: u64) -> Counters {
+    let outcome = seeds::run(Seeds {
         first,
-        end: first + budget,
+        end: first + count,
         time: None,
         planted: None,
     });
-    if let Some((_, text)) = outcome.failure.take() {
+    if let Some((_, text)) = outcome.failure {
         panic!("{text}");
     }
-    outcome
+    assert_eq!(outcome.passed, count);
+    outcome.counters
 }
 
-#[test]
-fn five_hundred_seeds_pass_and_cover_every_counter() {
-    let began = Instant::now();
-    let outcome = pass(0, BUDGET);
-    eprintln!("{}", outcome.counters);
-    eprintln!(
-        "{} seeds in {:.1} s",
-        outcome.passed,
-        began.elapsed().as_secs_f64()
-    );
-    assert_eq!(outcome.passed, BUDGET);
-    assert!(outcome.counters.get("run.operations") >= 2_000 * BUDGET);
-    assert!(outcome.counters.group("fault") >= 5 * BUDGET);
-    let mut counters = outcome.counters;
-    for (first, budget) in [
-        (Limits::FIRST_SEED, LIMITED_BUDGET),
-        (mqtt::FIRST_SEED, MQTT_BUDGET),
-        (Limits::FIRST_OF_KINDS, KINDS_BUDGET),
-        (core::FIRST_SEED, CORE_BUDGET),
-        (amqp::FIRST_SEED, AMQP_BUDGET),
-        (amqp::FIRST_MIXED, AMQP_BUDGET),
-    ] {
-        counters.merge(&pass(first, budget).counters);
-    }
-    // A body is damaged while it is being sent in one seed of a hundred. Which one it is changes with the broker's behaviour.
-    for seed in (Limits::FIRST_SEED + 157..).take(1000) {
-        if counters.get("event.broken_off") > 0 {
+/// The seeds of the kinds that begin at `firsts` pass. The short run takes the kinds in turn until it has met enough
+/// of the `expected`, so a change of the broker's behaviour changes only how long it takes.
+fn pass_kinds(firsts: &[u64], expected: &[&str]) -> Counters {
+    let mut counters = Counters::default();
+    let longest = firsts
+        .iter()
+        .map(|first| long_count(*first))
+        .max()
+        .unwrap_or(0);
+    let step = if is_long() { longest } else { 2 };
+    for done in (0..longest).step_by(step as usize) {
+        for &first in firsts {
+            let count = long_count(first).saturating_sub(done).min(step);
+            counters.merge(&pass(first + done, count));
+        }
+        if missing(&counters, expected).is_empty() {
             break;
         }
-        counters.merge(&pass(seed, 1).counters);
     }
-    assert_all_met(&counters);
+    eprintln!("{} seeds passed", counters.get("run.seeds"));
+    counters
+}
+
+/// The expected events that have not happened; none in a short run that lacks at most a tenth.
+fn missing<'a>(counters: &Counters, expected: &[&'a str]) -> Vec<&'a str> {
+    let mut missing = expected.to_vec();
+    missing.retain(|name| counters.get(name) == 0);
+    if !is_long() && missing.len() <= expected.len() / 10 {
+        missing.clear();
+    }
+    missing
+}
+
+fn assert_met(counters: &Counters, expected: &[&str]) {
+    let never = missing(counters, expected);
+    assert!(never.is_empty(), "never happened: {never:?}");
 }
 
 #[test]
-fn pairs_under_faults_pass_and_converge() {
-    let mut counters = Counters::default();
-    for (kind, budget) in [
-        (0, PAIR_BUDGET),
-        // The end of a log is set aside in one of hundreds.
-        (271, 1),
-        (Limits::FIRST_SEED, PAIR_BUDGET / 3),
-        (mqtt::FIRST_SEED, PAIR_BUDGET / 3),
-        (core::FIRST_SEED, PAIR_BUDGET / 3),
-        // Both may serve, and meet again.
-        (world::PAIRS + 20, PAIR_BUDGET / 3),
-    ] {
-        let first = world::PAIRS + kind;
-        counters.merge(&pass(first, budget).counters);
-    }
-    let never: Vec<&str> = OF_PAIRS
+fn single_brokers_pass_and_cover_every_counter_for_all_seeds() {
+    // No queue of the workload is purged when its last consumer leaves.
+    let records = journal::KINDS[1..].iter().copied();
+    let records = records.filter(|kind| *kind != "record.page_purged");
+    let faults = Fault::ALL
         .into_iter()
-        .filter(|name| counters.get(name) == 0)
-        .collect();
-    assert!(never.is_empty(), "never happened: {never:?}");
+        .chain(Fault::OF_PAGES)
+        .chain(Fault::OF_BODIES);
+    let faults = faults.map(Fault::counter);
+    let expected: Vec<&str> = EXERCISED.into_iter().chain(records).chain(faults).collect();
+    let kinds = [
+        0,
+        Limits::FIRST_SEED,
+        mqtt::FIRST_SEED,
+        Limits::FIRST_OF_KINDS,
+        core::FIRST_SEED,
+        amqp::FIRST_SEED,
+        amqp::FIRST_MIXED,
+    ];
+    let mut counters = pass_kinds(&kinds, &expected);
+    let seeds = counters.get("run.seeds");
+    assert!(seeds > 0);
+    assert!(counters.get("run.operations") >= 2_000 * seeds);
+    assert!(counters.group("fault") >= 5 * seeds);
+    // A body is damaged while it is being sent in one seed of a hundred. Which one it is changes with the broker's behaviour.
+    for seed in (Limits::FIRST_SEED + 157..).take(1000) {
+        if !is_long() || counters.get("event.broken_off") > 0 {
+            break;
+        }
+        counters.merge(&pass(seed, 1));
+    }
+    assert_met(&counters, &expected);
 }
 
 #[test]
-fn clusters_under_faults_deliver_each_message_once_and_come_to_rest() {
-    let counters = pass(cluster::FIRST_SEED, CLUSTER_BUDGET).counters;
-    let mut never = OF_CLUSTERS.to_vec();
-    never.retain(|name| counters.get(name) == 0);
-    assert!(never.is_empty(), "never happened: {never:?}");
+fn pairs_under_faults_pass_and_converge_for_all_seeds() {
+    // In the last kind both brokers may serve, and meet again.
+    let kinds = [
+        0,
+        Limits::FIRST_SEED,
+        mqtt::FIRST_SEED,
+        core::FIRST_SEED,
+        world::PAIRS,
+    ];
+    let mut counters = pass_kinds(&kinds.map(|kind| world::PAIRS + kind), &OF_PAIRS);
+    // The end of a log is set aside in one of hundreds.
+    counters.merge(&pass(world::PAIRS + 271, 1));
+    assert_met(&counters, &OF_PAIRS);
+}
+
+#[test]
+fn clusters_under_faults_deliver_each_message_once_and_come_to_rest_for_all_seeds() {
+    let counters = pass_kinds(&[cluster::FIRST_SEED], &OF_CLUSTERS);
+    assert_met(&counters, &OF_CLUSTERS);
+    let least = crate::seed_count(1, long_count(cluster::FIRST_SEED));
     for aimed in ["cluster.fault_at_source", "cluster.fault_at_target"] {
-        assert!(counters.get(aimed) >= CLUSTER_BUDGET, "{counters}");
+        assert!(counters.get(aimed) >= least, "{counters}");
     }
 }
 
 #[test]
-fn a_scale_down_under_faults_delivers_each_message_once() {
-    let counters = pass(cluster::FIRST_SCALE_DOWN_SEED, SCALE_DOWN_BUDGET).counters;
-    for name in [
+fn a_scale_down_under_faults_delivers_each_message_once_for_all_seeds() {
+    let expected = [
         "cluster.fault_in_scale_down",
         "cluster.moved_by_scale_down",
         "cluster.redirected_after_scale_down",
-    ] {
-        assert!(counters.get(name) > 0, "never happened: {name}");
-    }
+    ];
+    assert_met(
+        &pass_kinds(&[cluster::FIRST_SCALE_DOWN_SEED], &expected),
+        &expected,
+    );
 }
 
 #[test]
@@ -369,11 +411,9 @@ fn a_forwarded_message_costs_the_same_bytes_in_a_larger_cluster() {
 }
 
 #[test]
-fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves() {
+fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves_for_all_seeds() {
     const LOSSES: u64 = 500_000;
-    let mut counters = pass(LOSSES, 10).counters;
-    counters.merge(&pass(world::PAIRS + LOSSES, 30).counters);
-    let expected = Loss::OF_FILES
+    let losses = Loss::OF_FILES
         .into_iter()
         .chain([Loss::Wiped, Loss::Restored]);
     let repairs = [
@@ -382,70 +422,48 @@ fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves() {
         "repair.state_restored",
         "repair.joins_existing_node",
     ];
-    let never: Vec<&str> = expected
-        .map(Loss::counter)
-        .chain(repairs)
-        .filter(|name| counters.get(name) == 0)
-        .collect();
-    assert!(never.is_empty(), "never happened: {never:?}");
-}
-
-fn assert_all_met(counters: &Counters) {
-    // No queue of the workload is purged when its last consumer leaves.
-    let records = journal::KINDS[1..].iter().copied();
-    let records = records.filter(|kind| *kind != "record.page_purged");
-    let faults = Fault::ALL
-        .into_iter()
-        .chain(Fault::OF_PAGES)
-        .chain(Fault::OF_BODIES);
-    let faults = faults.map(Fault::counter);
-    let never: Vec<&str> = EXERCISED
-        .into_iter()
-        .chain(records)
-        .chain(faults)
-        .filter(|name| counters.get(name) == 0)
-        .collect();
-    assert!(never.is_empty(), "never happened: {never:?}");
+    let expected: Vec<&str> = losses.map(Loss::counter).chain(repairs).collect();
+    assert_met(
+        &pass_kinds(&[LOSSES, world::PAIRS + LOSSES], &expected),
+        &expected,
+    );
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request() {
+fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request_for_all_seeds() {
     let firsts = [1_900_000, 6_900_000, 11_900_000, 20_900_000];
-    let outcomes = firsts.map(|first| pass(first, 8));
-    let never: Vec<&str> = RequestKind::ALL
+    let expected: Vec<&str> = RequestKind::ALL
         .into_iter()
         .filter(|(kind, _)| !kind.is_rare() && *kind != RequestKind::SetFileAside)
         .map(|(_, counter)| counter)
         .chain(["fault.no_space", "fault.no_descriptor"])
-        .filter(|name| outcomes.iter().all(|it| it.counters.get(name) == 0))
         .collect();
-    assert!(never.is_empty(), "never happened: {never:?}");
+    assert_met(&pass_kinds(&firsts, &expected), &expected);
 }
 
 #[test]
-fn seeds_that_once_failed_pass() {
-    let list = include_str!("../../src/simulator/failed_seeds.txt");
-    let lines = list
-        .lines()
-        .filter(|line| !line.starts_with('#') && !line.trim().is_empty());
-    let mut checked = 0;
-    for line in lines {
-        let (seed, why) = line.split_once(' ').expect("a seed and why it once failed");
-        let seed = seed.parse().expect("a seed is a number");
+fn a_past_failure_does_not_return_for_all_seeds() {
+    let list: Vec<_> = listed(include_str!("../../src/simulator/failed_seeds.txt")).collect();
+    assert!(!list.is_empty(), "the list is read");
+    // The short run takes a sample, which begins with the newest.
+    let step = if is_long() { 1 } else { 25 };
+    for (seed, why) in list.into_iter().rev().step_by(step) {
         if let Err(text) = seeds::run_one(seed, None) {
             panic!("{text}\nit failed before: {why}");
+        }
+        if cluster::is_in(seed) || Limits::of(seed % world::PAIRS).is_none() {
+            continue;
         }
         let options = Options {
             seed,
             unlimited: true,
+            quiet: true,
             ..Options::default()
         };
         if let Err(failure) = world::run(&options) {
             panic!("without limits: {failure}\nit failed before: {why}");
         }
-        checked += 1;
     }
-    assert!(checked > 0, "the list is read");
 }
 
 #[test]
@@ -463,6 +481,28 @@ fn the_same_seed_is_the_same_run() {
     assert_eq!(run(cluster::FIRST_SEED), run(cluster::FIRST_SEED));
 }
 
+/// One of these seeds `finds` the bug, and passes without it.
+fn assert_found(planted: Planted, seeds: Range<u64>, finds: impl Fn(u64) -> bool) {
+    let found = seeds.clone().find(|seed| finds(*seed));
+    let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found in the seeds {seeds:?}"));
+    eprintln!("{planted:?}: seed {seed}");
+    assert!(
+        seeds::run_one(seed, None).is_ok(),
+        "without the bug the seed passes"
+    );
+}
+
+/// What a seed with this bug violates, if anything.
+fn violation(seed: u64, planted: Planted) -> Option<Violation> {
+    let options = Options {
+        seed,
+        quiet: true,
+        planted: Some(planted),
+        ..Options::default()
+    };
+    world::run(&options).err().map(|failure| failure.violation)
+}
+
 #[test]
 fn planted_bugs_are_found() {
     let has_own_test = |it: &Planted| it.is_of_amqp_pairs() || it.is_of_clusters();
@@ -473,24 +513,10 @@ fn planted_bugs_are_found() {
             false if planted.is_of_core() => (core::FIRST_SEED, PLANTED_BUDGET),
             false => (0, PLANTED_BUDGET),
         };
-        let outcome = seeds::run(Seeds {
-            first,
-            end: first + budget,
-            time: None,
-            planted: Some(planted),
+        // A failed assertion of the broker or of a check finds the bug too.
+        assert_found(planted, first..first + budget, |seed| {
+            !matches!(catch_unwind(|| violation(seed, planted)), Ok(None))
         });
-        let (seed, text) = outcome
-            .failure
-            .unwrap_or_else(|| panic!("{planted:?} was not found within {budget} seeds"));
-        let verdict = text
-            .lines()
-            .rfind(|line| line.starts_with("seed "))
-            .unwrap_or_default();
-        eprintln!("{planted:?}: {verdict}");
-        assert!(
-            seeds::run_one(seed, None).is_ok(),
-            "without the bug the seed passes"
-        );
     }
 }
 
@@ -502,21 +528,9 @@ fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
         (Planted::ExpiresLate, "was dispatched at"),
         (Planted::DeliversAfterHandOver, "this one delivers"),
     ] {
-        let found = (first..first + PLANTED_BUDGET).find(|&seed| {
-            let options = Options {
-                seed,
-                quiet: true,
-                planted: Some(planted),
-                ..Options::default()
-            };
-            world::run(&options).is_err_and(|failure| failure.violation.what.contains(verdict))
+        assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
+            violation(seed, planted).is_some_and(|it| it.what.contains(verdict))
         });
-        let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
-        eprintln!("{planted:?}: seed {seed}");
-        assert!(
-            seeds::run_one(seed, None).is_ok(),
-            "without the bug the seed passes"
-        );
     }
 }
 
@@ -526,21 +540,9 @@ fn planted_bugs_in_forwarding_are_found() {
         (Planted::AcknowledgesBeforeConfirmation, "no_loss"),
         (Planted::ChangesDuplicateIdAtFailover, "duplicates"),
     ] {
-        let mut seeds = cluster::FIRST_SEED..cluster::FIRST_SEED + PLANTED_BUDGET;
-        let found = seeds.find(|&seed| {
-            let options = Options {
-                seed,
-                quiet: true,
-                planted: Some(planted),
-                ..Options::default()
-            };
-            world::run(&options).is_err_and(|failure| failure.violation.check == check)
+        let first = cluster::FIRST_SEED;
+        assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
+            violation(seed, planted).is_some_and(|it| it.check == check)
         });
-        let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
-        eprintln!("{planted:?}: seed {seed}");
-        assert!(
-            seeds::run_one(seed, None).is_ok(),
-            "without the bug the seed passes"
-        );
     }
 }

@@ -24,22 +24,22 @@ use spelling::Speller;
 use theirs::{FieldValues, Kind, brief, code, tree};
 
 #[test]
-fn amqp_2_7_both_codecs_agree_on_performatives() {
+fn amqp_2_7_both_codecs_agree_on_performatives_for_all_seeds() {
     agree(Kind::Performative, 60_000);
 }
 
 #[test]
-fn amqp_3_2_both_codecs_agree_on_messages() {
+fn amqp_3_2_both_codecs_agree_on_messages_for_all_seeds() {
     agree(Kind::Message, 20_000);
 }
 
 #[test]
-fn amqp_5_3_3_both_codecs_agree_on_logins() {
+fn amqp_5_3_3_both_codecs_agree_on_logins_for_all_seeds() {
     agree(Kind::Sasl, 10_000);
 }
 
 #[test]
-fn amqp_4_5_both_codecs_agree_on_requests_to_a_coordinator() {
+fn amqp_4_5_both_codecs_agree_on_requests_to_a_coordinator_for_all_seeds() {
     agree(Kind::Request, 10_000);
 }
 
@@ -47,7 +47,7 @@ fn agree(kind: Kind, frames: u64) {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
     let seeds = match number("HIND_AMQP_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("HIND_AMQP_FRAMES").unwrap_or(frames),
+        None => 0..number("HIND_AMQP_FRAMES").unwrap_or(crate::seed_count(frames / 10, frames)),
     };
     for seed in seeds {
         let outcome = std::panic::catch_unwind(|| compare(kind, seed));

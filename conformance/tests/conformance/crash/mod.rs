@@ -20,8 +20,8 @@ const OPERATIONS: usize = 400;
 const STRIDE: usize = 173;
 
 #[test]
-fn every_prefix_of_every_write_recovers_to_a_state_the_clients_allow() {
-    for seed in [1, 2] {
+fn every_prefix_of_every_write_recovers_to_a_state_the_clients_allow_for_all_seeds() {
+    for seed in 1..=crate::seed_count(1, 2) {
         let recording = Recording::new(seed, OPERATIONS);
         let mut recoveries = 0;
         for moment in &recording.moments {

@@ -7,8 +7,8 @@
 //! With `available` both may serve for a while; then nothing acknowledged by either is missing in the end. So it is
 //! after a link fault in a pair with a network check.
 //!
-//! `PAIR_SEEDS=20000 cargo test -p hind-ha --test ha pair::` walks further; a failure names its seed, and
-//! `PAIR_SEED=n` walks that one with its story.
+//! By default few seeds of each kind are walked, with `HIND_LONG_TESTS=1` some hundreds, and with `PAIR_SEEDS=20000` that
+//! many. A failure names its seed, and `PAIR_SEED=n` walks that one with its story.
 
 mod arbiter;
 mod broker;
@@ -21,6 +21,7 @@ mod voter_set;
 mod walk;
 
 use std::cell::Cell;
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use flaw::Flaw;
@@ -53,6 +54,14 @@ fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
 
+/// How many seeds of each kind are walked, if the long run has so many.
+fn seeds(long: u64) -> u64 {
+    number("PAIR_SEEDS").unwrap_or_else(|| crate::seed_count(long / 16, long))
+}
+
+/// The seeds of each kind that `graph.txt` is made from.
+const GRAPH_SEEDS: u64 = 400;
+
 /// Each million of seeds has a policy of its own.
 const EACH: u64 = 1_000_000;
 
@@ -75,8 +84,15 @@ fn walk(seed: u64, story: bool, graph: &mut Graph) {
     }
 }
 
+/// Each transition of a printed graph, with each of its policies.
+fn transitions(graph: &str) -> BTreeSet<(&str, &str)> {
+    let lines = graph.lines().filter_map(|line| line.split_once(": "));
+    let all = lines.flat_map(|(change, policies)| policies.split(", ").map(move |it| (change, it)));
+    all.collect()
+}
+
 #[test]
-fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals() {
+fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals_for_all_seeds() {
     let mut graph = Graph::new();
     if let Some(seed) = number("PAIR_SEED") {
         walk(seed, true, &mut graph);
@@ -85,7 +101,7 @@ fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals() {
     FAILED
         .iter()
         .for_each(|seed| walk(*seed, false, &mut graph));
-    let seeds = number("PAIR_SEEDS").unwrap_or(400);
+    let seeds = seeds(GRAPH_SEEDS);
     for first in [0, EACH, 2 * EACH, 3 * EACH, 4 * EACH] {
         (first..first + seeds).for_each(|seed| walk(seed, false, &mut graph));
     }
@@ -95,17 +111,22 @@ fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals() {
     });
     let found: String = found.collect();
     let known = include_str!("graph.txt");
+    let is_as_known = match seeds.cmp(&GRAPH_SEEDS) {
+        Ordering::Less => transitions(&found).is_subset(&transitions(known)),
+        Ordering::Equal => found == known,
+        Ordering::Greater => true,
+    };
     assert!(
-        found == known || seeds != 400,
+        is_as_known,
         "the states of a pair lead elsewhere than graph.txt says:\n{found}"
     );
 }
 
 #[test]
-fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault() {
+fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault_for_all_seeds() {
     // The brokers meet with different voter sets of the same version.
     walk(8_000_379, false, &mut Graph::new());
-    let seeds = number("PAIR_SEEDS").unwrap_or(200);
+    let seeds = seeds(200);
     for first in [5 * EACH, 6 * EACH, 7 * EACH, 8 * EACH] {
         (first..first + seeds).for_each(|seed| walk(seed, false, &mut Graph::new()));
     }
@@ -135,7 +156,9 @@ fn every_mutant_is_caught_within_2000_seeds() {
             let walk = || Walk::new(*seed, policy, false, Some(flaw)).run();
             std::panic::catch_unwind(walk).is_err()
         };
-        (flaw, policy, (0..2_000).find(fails))
+        let seed = (0..2_000).find(fails);
+        eprintln!("{flaw:?} with {policy:?}: seed {seed:?}");
+        (flaw, policy, seed)
     });
     let found: Vec<_> = found.collect();
     EXPECTED.set(false);

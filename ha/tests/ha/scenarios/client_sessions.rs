@@ -451,8 +451,8 @@ fn packet_ids_of_messages_in_pages_survive_a_crash_too() {
 }
 
 #[test]
-fn whatever_happens_the_log_gives_the_sessions_that_wrote_it() {
-    for seed in 1..30_u64 {
+fn whatever_happens_the_log_gives_the_sessions_that_wrote_it_for_all_seeds() {
+    for seed in 1..crate::seed_count(6, 30) {
         let mut broker = Broker::with(&[]);
         let mut random = seed;
         let mut next = |below: u64| {
