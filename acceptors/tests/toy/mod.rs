@@ -554,7 +554,8 @@ impl Client {
 
 /// This process's resident memory in bytes.
 pub fn resident() -> usize {
-    let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux");
-    let pages = statm.split(' ').nth(1).and_then(|pages| pages.parse().ok());
-    pages.map_or(0, |pages: usize| pages * rustix::param::page_size())
+    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has this file");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kib = line.and_then(|line| line.trim_end_matches("kB").trim().parse::<usize>().ok());
+    kib.expect("the resident size") * 1024
 }
