@@ -62,6 +62,21 @@ fn seeds(long: u64) -> u64 {
 /// The seeds of each kind that `graph.txt` is made from.
 const GRAPH_SEEDS: u64 = 400;
 
+/// Seeds that catch the mutants which few seeds catch. One that no longer does only makes the search longer.
+const CATCHING: &[(Flaw, u64)] = &[
+    (Flaw::ClocksApart, 271),
+    (Flaw::ProofAnyTime, 83),
+    (Flaw::GrantBeforeMark, 75),
+    (Flaw::LeaveOutEarly, 394),
+    (Flaw::LeaseFromReply, 299),
+    (Flaw::LeaseNoDrift, 84),
+    (Flaw::AsideEarlyDelete, 50),
+    (Flaw::DedupWithoutHolder, 798),
+    (Flaw::MergeNoDedup, 50),
+    (Flaw::ClaimIgnoresGrant, 142),
+    (Flaw::WitnessNoGrace, 154),
+];
+
 /// Each million of seeds has a policy of its own.
 const EACH: u64 = 1_000_000;
 
@@ -156,7 +171,8 @@ fn every_mutant_is_caught_within_2000_seeds() {
             let walk = || Walk::new(*seed, policy, false, Some(flaw)).run();
             std::panic::catch_unwind(walk).is_err()
         };
-        let seed = (0..2_000).find(fails);
+        let known = CATCHING.iter().filter(|(of, _)| *of == flaw);
+        let seed = known.map(|(_, seed)| *seed).chain(0..2_000).find(fails);
         eprintln!("{flaw:?} with {policy:?}: seed {seed:?}");
         (flaw, policy, seed)
     });
