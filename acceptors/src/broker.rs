@@ -53,6 +53,8 @@ pub struct BrokerHandle {
     turn: Arc<Turn>,
     monitor: Arc<BrokerMonitor>,
     addresses: watch::Receiver<Vec<(String, SocketAddr)>>,
+    /// Whether the acceptors take clients, and not only the peer.
+    serves: watch::Receiver<bool>,
     ended: watch::Receiver<Option<Ending>>,
     disks: Arc<Disks>,
     /// The lock of the shared store, if there is one.
@@ -98,7 +100,7 @@ impl Broker {
         let (stop, stopping) = mpsc::unbounded_channel();
         let peers = Arc::clone(&context.peers);
         let cluster = options.cluster.clone();
-        let clock = context.clock;
+        let (clock, serves) = (context.clock, context.serves.subscribe());
         let kept = (Arc::clone(&disks), store.clone());
         if let Some(period) = options.refresh_period {
             tls::watch(&options.acceptors, period);
@@ -142,6 +144,7 @@ impl Broker {
             turn,
             monitor,
             addresses,
+            serves,
             ended,
             disks,
             store,
@@ -301,6 +304,42 @@ impl BrokerHandle {
     /// Waits until the broker has ended, and cleans up after it.
     pub fn wait(mut self) -> Ending {
         self.finish()
+    }
+
+    /// Like [`BrokerHandle::wait`], but stops the broker when `stop` completes, and calls `listening` with the acceptors that
+    /// take clients whenever they change. Also returns the cause of a failure to open them.
+    #[doc(hidden)]
+    pub fn serve_until(
+        mut self,
+        stop: impl Future<Output = ()>,
+        listening: impl Fn(&[(String, SocketAddr)]),
+    ) -> (Ending, Option<String>) {
+        let (mut addresses, mut serves) = (self.addresses.clone(), self.serves.clone());
+        let stopping = async {
+            stop.await;
+            self.stop();
+            std::future::pending().await
+        };
+        let serving = async {
+            loop {
+                let open = addresses.borrow_and_update().clone();
+                let takes_clients = *serves.borrow_and_update();
+                listening(if takes_clients { &open } else { &[] });
+                tokio::select! {
+                    // The supervisor drops the sender when it ends.
+                    changed = addresses.changed() => if changed.is_err() { break },
+                    Ok(()) = serves.changed() => {}
+                }
+            }
+        };
+        self.block_on(async {
+            tokio::select! {
+                () = stopping => {}
+                () = serving => {}
+            }
+        });
+        listening(&[]);
+        (self.finish(), self.monitor.failure.get().cloned())
     }
 
     fn finish(&mut self) -> Ending {

@@ -364,6 +364,7 @@ impl Supervisor {
                 Ok(lines) => lines.iter().for_each(Line::log),
                 Err(line) => {
                     line.log();
+                    self.monitor.failure.get_or_init(|| line.text);
                     self.failed = true;
                     self.context.turn.submit(Input::Operator(Operation::Stop));
                 }

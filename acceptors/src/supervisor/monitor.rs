@@ -3,7 +3,7 @@
 //!
 //! It takes no lock that is held during a turn or any I/O, and has no task or timer of its own.
 
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use hind_arbiters::{ArbiterOptions, LockOptions};
@@ -35,6 +35,8 @@ pub(crate) struct BrokerMonitor {
     context: Weak<SharedContext>,
     disks: Weak<Disks>,
     host: Mutex<Host>,
+    /// Why the acceptors could not be opened.
+    pub failure: OnceLock<String>,
 }
 
 /// What the supervisor has published.
@@ -60,6 +62,7 @@ impl BrokerMonitor {
             context: Arc::downgrade(context),
             disks: Arc::downgrade(disks),
             host: Mutex::default(),
+            failure: OnceLock::new(),
         }
     }
 

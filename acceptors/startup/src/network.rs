@@ -17,6 +17,19 @@ use crate::options::BrokerOptions;
 /// # Errors
 /// The system refuses threads or signals.
 pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bool> {
+    wait_for_network_unless(options, stopped, std::future::pending())
+}
+
+/// Like [`wait_for_network`], and also returns `false` when `stop` completes.
+///
+/// # Errors
+/// The system refuses threads or signals.
+#[doc(hidden)]
+pub fn wait_for_network_unless(
+    options: &BrokerOptions,
+    stopped: bool,
+    stop: impl Future<Output = ()>,
+) -> io::Result<bool> {
     let Some(check) = &options.network_check else {
         return Ok(true);
     };
@@ -32,6 +45,7 @@ pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bo
             () = until_healthy(check, &options.name, stopped) => Ok(true),
             () = Signals::next(&mut signals) => Ok(false),
             () = until_stop_marker(options) => Ok(false),
+            () = stop => Ok(false),
         }
     })
 }

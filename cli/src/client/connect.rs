@@ -3,9 +3,9 @@
 
 use crate::client::{BrokerUrl, Error, Login, Mode, Session, without_passwords};
 use crate::failure::Failure;
-use crate::instance::configuration;
 use crate::instance::{self, Instance};
 use crate::{print_line, terminal};
+use hind_instance::configuration;
 use hind_model::topology;
 use std::io::IsTerminal;
 use std::sync::atomic::{AtomicBool, Ordering};

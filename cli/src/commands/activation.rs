@@ -5,11 +5,11 @@
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
-use crate::instance::configuration::{Configuration, Overrides};
 use crate::print_line;
 use hind_acceptors::arbiter::{self, Answer, ArbiterOptions};
 use hind_acceptors::identity::{BrokerId, Mark, NodeState, TailState};
 use hind_acceptors::startup::pairing;
+use hind_instance::configuration::{Configuration, Overrides};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Subcommand)]
@@ -64,7 +64,7 @@ pub fn activation(command: &Command) -> Outcome {
 
 /// Reads the instance's configuration and `node.state`, whether the broker runs or not.
 fn state(arguments: &stop::Arguments) -> Result<(NodeState, Instance, Configuration), Failure> {
-    let instance = Instance::find(&arguments.instance)?;
+    let instance = arguments.instance.find()?;
     let overrides = Overrides {
         bootstrap: arguments.configuration.as_deref(),
         broker_xml: arguments.broker.as_deref(),

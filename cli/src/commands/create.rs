@@ -13,12 +13,12 @@ mod write;
 
 use crate::commands::perf_journal::{self, Measurement};
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration;
 use crate::print_line;
 pub use arguments::{Arguments, LoginCheck};
 use hind_config::Level;
 use hind_config::broker::lone_pair;
 use hind_config::policy::HaPolicy;
+use hind_instance::configuration;
 use plan::{JournalTuning, Plan};
 use std::path::{Path, PathBuf};
 use std::time::Duration;

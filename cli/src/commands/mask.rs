@@ -2,7 +2,7 @@
 //! `mask`: the forms a password takes in the configuration files.
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::{Instance, InstanceArgument};
+use crate::instance::InstanceArgument;
 use crate::print_line;
 use hind_config::security::masked;
 use hind_config::security::scram::{Hash, ITERATIONS, Keys};
@@ -34,7 +34,7 @@ pub struct Arguments {
 pub fn mask(arguments: &Arguments) -> Outcome {
     if arguments.password_codec {
         // Find the instance first, so that a wrong directory is reported before the missing feature.
-        let instance = Instance::find(&arguments.instance)?;
+        let instance = arguments.instance.find()?;
         return Err(Failure::new(format!(
             "--password-codec: reading the codec's key from {} is not supported yet; give the key with --key",
             instance.etc.join("broker.xml").display()

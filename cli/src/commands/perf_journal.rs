@@ -4,10 +4,10 @@
 use serde_json::{Value, json};
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration;
-use crate::instance::{Instance, InstanceArgument};
+use crate::instance::InstanceArgument;
 use crate::json;
 use crate::print_line;
+use hind_instance::configuration;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -130,7 +130,7 @@ fn journal_folder(arguments: &Arguments) -> Result<PathBuf, Failure> {
     if let Some(folder) = &arguments.journal {
         return Ok(folder.clone());
     }
-    let Ok(instance) = Instance::find(&arguments.instance) else {
+    let Ok(instance) = arguments.instance.find() else {
         return std::env::current_dir()
             .map_err(|error| Failure::io("find", Path::new("."), &error));
     };

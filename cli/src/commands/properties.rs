@@ -2,9 +2,9 @@
 //! `properties`: exports an instance's broker.xml as broker properties.
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration::{self, Files};
 use crate::instance::{Instance, InstanceArgument};
 use crate::{print_line, terminal};
+use hind_instance::configuration::{self, Files};
 use std::path::{Path, PathBuf};
 
 /// What the export has in the place of a secret.
@@ -29,7 +29,7 @@ pub struct Arguments {
 }
 
 pub fn properties(arguments: &Arguments) -> Outcome {
-    let instance = Instance::find(&arguments.instance)?;
+    let instance = arguments.instance.find()?;
     let broker_xml = match &arguments.broker {
         Some(path) => PathBuf::from(path.to_string_lossy().trim_start_matches("file:")),
         None => {

@@ -7,30 +7,24 @@ mod management;
 mod reload;
 mod web;
 
-use crate::commands::user;
 use crate::failure::{Failure, Outcome};
-use crate::instance::broker_properties;
-use crate::instance::configuration::{Configuration, Overrides, Remark};
-use crate::instance::realms::Realms;
-use crate::instance::{Instance, InstanceArgument, variables};
+use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use clap::ValueEnum;
-use hind_acceptors::auth::login::Authenticator;
-use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
 use hind_acceptors::broker::{Broker, Ending};
 use hind_acceptors::http::WebServer;
-use hind_acceptors::logging::catalogue;
-use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::reporter::{Reporter, Stage};
 use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network;
 use hind_acceptors::supervisor::restarts::Restarts;
-use hind_config::Level;
-use hind_config::security::login_config::Realm;
+use hind_instance::broker_properties;
+use hind_instance::configuration::{Configuration, Overrides, Remark};
+use hind_instance::options::broker_options;
+use hind_instance::variables;
 use management::ManagedFiles;
 use reload::{BrokerFiles, LiveConfiguration, LogFiles};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 #[derive(Debug, clap::Args)]
@@ -92,7 +86,7 @@ pub enum LogFormat {
 }
 
 pub fn run(arguments: &Arguments) -> Outcome {
-    let mut instance = Instance::find(&arguments.instance)?;
+    let mut instance = arguments.instance.find()?;
     if let Some(paths) = &arguments.properties {
         broker_properties::name(&mut instance, paths);
     }
@@ -115,7 +109,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     arguments.folders.apply_to(&mut configuration)?;
     let json = arguments.log_format == LogFormat::Json;
     log::install(&instance, &configuration.log, json)?;
-    notes.iter().for_each(log_remark);
+    notes.iter().for_each(Remark::log);
     if configuration.log.root.appenders.is_empty() {
         // The log goes nowhere, and a warning may explain why.
         warning_lines(&notes).for_each(crate::terminal::warn);
@@ -181,36 +175,6 @@ impl FolderArguments {
         }
         Ok(())
     }
-}
-
-fn log_remark(remark: &Remark) {
-    match remark.level {
-        Level::Info => Line::server_info(remark.to_string()).log(),
-        Level::Warn => catalogue::configuration::CONFIGURATION_WARNING.log(remark),
-    }
-}
-
-fn broker_options(
-    instance: &Instance,
-    configuration: &Configuration,
-) -> Result<BrokerOptions, Failure> {
-    let settings = &configuration.loaded.settings;
-    let authenticator = authenticator(instance, configuration)?;
-    let folder = configuration.broker_xml.parent().unwrap_or(Path::new("."));
-    let mut options = assembly::secured(settings, &instance.directory, authenticator, folder)
-        .map_err(|errors| {
-            let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
-            Failure::new(lines.join("\n"))
-        })?;
-    if let Some(realms) = &configuration.realms {
-        for realm in &realms.acceptors {
-            let modules = modules(instance, realms, realm)?;
-            assembly::set_domain_authenticator(&mut options, settings, &realm.name, modules);
-        }
-    }
-    assembly::warn_of_scram(&mut options, settings);
-    options.marker_directory = Some(folder.to_path_buf());
-    Ok(options)
 }
 
 /// Gives the broker the files that it reads again when they change, and those that management changes.
@@ -315,39 +279,4 @@ fn serve(
             "The broker has failed and stopped; see its log for the cause",
         )),
     }
-}
-
-/// The login modules of the realm that bootstrap.xml names.
-fn authenticator(
-    instance: &Instance,
-    configuration: &Configuration,
-) -> Result<Arc<dyn Authenticator>, Failure> {
-    let Some(realms) = &configuration.realms else {
-        return Ok(Arc::new(Open));
-    };
-    if let Some(users) = &configuration.bootstrap_users {
-        user::add_bootstrap_users(instance, users)?;
-    }
-    all_modules(instance, realms)
-}
-
-/// The login modules of the default realm and of the realm for certificates.
-fn all_modules(instance: &Instance, realms: &Realms) -> Result<Arc<dyn Authenticator>, Failure> {
-    let others = modules(instance, realms, &realms.first)?;
-    Ok(match &realms.certificates {
-        Some(certificates) => login_modules::dual(modules(instance, realms, certificates)?, others),
-        None => others,
-    })
-}
-
-/// The login modules of a realm, with their files.
-fn modules(
-    instance: &Instance,
-    realms: &Realms,
-    realm: &Realm,
-) -> Result<Arc<dyn Authenticator>, Failure> {
-    let modules = RealmAuthenticator::open(realm.clone(), &instance.etc);
-    let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
-    let tls = realms.directory_tls.clone();
-    Ok(Arc::new(modules.with_directory_tls(tls)))
 }

@@ -2,7 +2,7 @@
 //! `stop`: asks the running broker to stop by a marker file beside its broker.xml.
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::{Instance, InstanceArgument};
+use crate::instance::InstanceArgument;
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]
@@ -27,7 +27,7 @@ pub fn stop(arguments: &Arguments) -> Outcome {
 impl Arguments {
     /// Writes the marker that the broker looks for in the folder of its broker.xml.
     pub fn mark(&self, marker: &str) -> Outcome {
-        let instance = Instance::find(&self.instance)?;
+        let instance = self.instance.find()?;
         let broker_xml = match &self.broker {
             Some(path) => path.clone(),
             None => instance.resolve(

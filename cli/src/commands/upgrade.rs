@@ -11,9 +11,9 @@ mod running;
 
 use crate::commands::run::import::ImportArguments;
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration::{Configuration, Remark};
 use crate::json;
 use hind_acceptors::import::{self, Progress, Survey};
+use hind_instance::configuration::{Configuration, Remark};
 use indicatif::{ProgressBar, ProgressStyle};
 use plan::Plan;
 use report::Report;

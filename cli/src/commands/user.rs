@@ -4,10 +4,8 @@
 //! The broker may run or not: it reads changed files at the next login. The flags of a connection are accepted, for
 //! scripts written for the Java broker, and not needed.
 
-mod edit;
 mod management;
 
-pub use edit::UserFilesOnDisk;
 pub use management::manage;
 
 use crate::commands::mask;
@@ -15,10 +13,7 @@ use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use crate::terminal;
-use edit::WriteFirst;
-use hind_config::security::bootstrap::BootstrapUsers;
-use hind_config::security::users::UserFiles;
-use std::fmt::Display;
+use hind_instance::user_files::{UserFilesOnDisk, WriteFirst, failed};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
@@ -109,7 +104,7 @@ pub fn user(command: &Command) -> Outcome {
 }
 
 fn list(arguments: &ListArguments) -> Outcome {
-    let files = UserFilesOnDisk::find(&Instance::find(&arguments.connection.instance)?)?.read()?;
+    let files = UserFilesOnDisk::find(&arguments.connection.instance.find()?)?.read()?;
     let wanted = |name: &String| {
         arguments
             .user_command_user
@@ -147,7 +142,7 @@ fn add(arguments: &PasswordArguments) -> Outcome {
         )?),
     };
     let stored = arguments.stored(&password)?;
-    UserFilesOnDisk::find(&Instance::find(&arguments.connection.instance)?)?.edit(
+    UserFilesOnDisk::find(&arguments.connection.instance.find()?)?.edit(
         WriteFirst::Roles,
         |files| {
             files
@@ -167,7 +162,7 @@ fn reset(arguments: &PasswordArguments) -> Outcome {
         (None, Some(_)) => None,
         _ => Some(arguments.stored(&arguments.password()?)?),
     };
-    UserFilesOnDisk::find(&Instance::find(&arguments.connection.instance)?)?.edit(
+    UserFilesOnDisk::find(&arguments.connection.instance.find()?)?.edit(
         WriteFirst::Roles,
         |files| {
             files
@@ -181,7 +176,7 @@ fn reset(arguments: &PasswordArguments) -> Outcome {
 
 fn remove(arguments: &NameArguments) -> Outcome {
     let name = chosen_user(arguments.user_command_user.as_ref(), &arguments.connection)?;
-    UserFilesOnDisk::find(&Instance::find(&arguments.connection.instance)?)?.edit(
+    UserFilesOnDisk::find(&arguments.connection.instance.find()?)?.edit(
         WriteFirst::Users,
         |files| {
             files
@@ -191,41 +186,6 @@ fn remove(arguments: &NameArguments) -> Outcome {
     )?;
     print_line!("{name} removed successfully.");
     Ok(())
-}
-
-/// Adds or resets the bootstrap users of the basic security manager, and keeps its other users.
-pub fn add_bootstrap_users(instance: &Instance, users: &BootstrapUsers) -> Outcome {
-    let known = match users {
-        BootstrapUsers::None => UserFiles::default(),
-        BootstrapUsers::One {
-            name,
-            password,
-            role,
-        } => {
-            let mut one = UserFiles::default();
-            one.add(name, password, std::slice::from_ref(role))
-                .map_err(|error| failed("create bootstrap", name, &error))?;
-            one
-        }
-        BootstrapUsers::InFiles { users, roles } => UserFilesOnDisk::at(
-            instance,
-            &instance.etc.join(users),
-            &instance.etc.join(roles),
-        )
-        .read()?,
-    };
-    UserFilesOnDisk::basic(instance)?.edit(WriteFirst::Roles, |files| {
-        for user in known.list() {
-            let stored = known.users.get(&user.name).unwrap_or_default();
-            let is_new = files.users.get(&user.name).is_none();
-            match is_new {
-                true => files.add(&user.name, stored, &user.roles),
-                false => files.reset(&user.name, Some(stored), Some(&user.roles)),
-            }
-            .map_err(|error| failed("create bootstrap", &user.name, &error))?;
-        }
-        Ok(())
-    })
 }
 
 /// Adds the users that Artemis's basic security manager has stored. One that exists, as a bootstrap user does, is kept.
@@ -291,8 +251,4 @@ fn split(roles: &str) -> Vec<String> {
 
 fn missing(option: &str) -> Failure {
     Failure::new(format!("Missing required option: '{option}'"))
-}
-
-fn failed(doing: &str, name: &str, reason: &dyn Display) -> Failure {
-    Failure::new(format!("Failed to {doing} user {name}. Reason: {reason}"))
 }

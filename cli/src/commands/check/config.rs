@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration::{self, Configuration, Files, Remark};
 use crate::instance::{self, Instance};
 use crate::{json, print_line};
 use hind_acceptors::startup::global_max_size::GlobalMaxSize;
 use hind_config::Effective;
+use hind_instance::configuration::{self, Configuration, Files, Remark};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Args)]

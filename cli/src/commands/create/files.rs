@@ -6,9 +6,10 @@ use super::broker_xml::broker_xml;
 use super::plan::Plan;
 use crate::commands::mask;
 use crate::failure::Failure;
-use crate::instance::{launcher, variables};
+use crate::instance::launcher;
 use crate::template::{fill, quoted, shell, xml};
 use hind_config::security::users::UserFiles;
+use hind_instance::variables;
 use std::path::PathBuf;
 
 /// A file to be written.

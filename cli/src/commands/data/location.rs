@@ -3,11 +3,10 @@
 
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
-use crate::instance::Instance;
-use crate::instance::configuration::{Configuration, Overrides};
 use crate::terminal;
 use hind_acceptors::stored::{Locking, StoredData};
 use hind_config::Settings;
+use hind_instance::configuration::{Configuration, Overrides};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
@@ -56,7 +55,7 @@ impl Directories {
 
 /// The settings of a broker that keeps data, and the directory of its instance.
 pub fn configured(broker: &stop::Arguments) -> Result<(Settings, PathBuf), Failure> {
-    let instance = Instance::find(&broker.instance)?;
+    let instance = broker.instance.find()?;
     let overrides = Overrides {
         bootstrap: broker.configuration.as_deref(),
         broker_xml: broker.broker.as_deref(),

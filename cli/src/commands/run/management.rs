@@ -2,12 +2,13 @@
 //! The files of the instance that management operations read and change.
 
 use super::reload::{BrokerFiles, locked};
-use crate::commands::user::{self, UserFilesOnDisk};
+use crate::commands::user;
 use crate::failure::Failure;
-use crate::instance::configuration::{self, Remark};
-use crate::instance::variables;
 use hind_acceptors::options::{HostAnswer, InstanceFiles, News, UserRequest};
 use hind_config::security::login_config::Realm;
+use hind_instance::configuration::{self, Remark};
+use hind_instance::user_files::UserFilesOnDisk;
+use hind_instance::variables;
 use hind_model::json::Json;
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -2,8 +2,7 @@
 //! The files of an instance whose broker runs, read again when they change (manual, chapters Configuration Reload and Logging).
 
 use super::log;
-use crate::instance::configuration::{self, Files, Remark};
-use crate::instance::{Instance, broker_properties};
+use crate::instance::Instance;
 use hind_acceptors::acceptor::tls;
 use hind_acceptors::auth::login_modules::Open;
 use hind_acceptors::logging::catalogue::configuration::{
@@ -14,6 +13,8 @@ use hind_acceptors::options::{AcceptorOptions, Input, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
 use hind_config::{Loaded, Settings};
+use hind_instance::broker_properties;
+use hind_instance::configuration::{self, Files, Remark};
 use hind_model::json::Json;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -230,7 +231,7 @@ fn read_if_changed<T>(files: &Mutex<Files>, read: impl FnOnce(&mut Files) -> T) 
 
 fn log_warnings(notes: &[Remark]) {
     let warnings = notes.iter().filter(|note| note.is_warning());
-    warnings.for_each(super::log_remark);
+    warnings.for_each(Remark::log);
 }
 
 fn log_errors(problems: &[Remark]) {

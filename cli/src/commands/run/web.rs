@@ -3,9 +3,10 @@
 
 use crate::failure::Failure;
 use crate::instance::Instance;
-use crate::instance::web::WebConfiguration;
 use hind_acceptors::auth::login::{Applicant, Authenticator, LoginOptions, Rejected};
 use hind_acceptors::http::{WebOptions, WebServer};
+use hind_instance::options::all_modules;
+use hind_instance::web::WebConfiguration;
 use hind_model::security::user::Identity;
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub fn start(
     clients: &LoginOptions,
 ) -> Result<WebServer, Failure> {
     let authenticator = match &web.realms {
-        Some(realms) => super::all_modules(instance, realms)?,
+        Some(realms) => all_modules(instance, realms)?,
         None => Arc::new(Closed),
     };
     let login = LoginOptions {

@@ -3,12 +3,12 @@
 
 use super::plan::Plan;
 use super::running::is_same_file;
-use crate::instance::configuration::{Configuration, Remark};
-use crate::instance::profile::SOURCES;
-use crate::instance::profile::assignments::UNKNOWN;
 use crate::instance::{Instance, launcher};
 use hind_acceptors::startup::global_max_size::GlobalMaxSize;
 use hind_config::Origin;
+use hind_instance::configuration::{Configuration, Remark};
+use hind_instance::profile::SOURCES;
+use hind_instance::profile::assignments::UNKNOWN;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

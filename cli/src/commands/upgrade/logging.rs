@@ -3,10 +3,11 @@
 //!
 //! Artemis's own upgrade writes the default file instead, which turns off an enabled audit log.
 
-use crate::instance::configuration::Remark;
-use crate::instance::{Instance, variables};
+use crate::instance::Instance;
 use hind_config::logging::log4j2::{Level, LogSettings};
 use hind_config::properties_file::PropertiesFile;
+use hind_instance::configuration::Remark;
+use hind_instance::variables;
 use regex::{Captures, Regex};
 use std::path::Path;
 

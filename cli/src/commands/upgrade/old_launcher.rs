@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Reads the `bin/artemis` that an upgrade replaces, for the settings in it. Nothing in it is executed.
 
-use crate::instance::profile::assignments::{self, UNKNOWN};
+use hind_instance::profile::assignments::{self, UNKNOWN};
 use std::path::Path;
 
 /// The first words of the commands in the launchers of Artemis 2.19 to 2.56 and of Hind. An assignment counts up to its `=`.

@@ -3,10 +3,10 @@
 
 use super::plan::Plan;
 use crate::failure::{Failure, Outcome};
-use crate::instance::configuration::Remark;
 use crate::print_line;
 use crate::table::Table;
 use hind_acceptors::import::{self, Summary, Survey};
+use hind_instance::configuration::Remark;
 use indicatif::HumanBytes;
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;

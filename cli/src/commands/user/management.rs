@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The user operations of a running broker, on the same files and under the same lock as the `user` command.
 
-use super::edit::{UserFilesOnDisk, WriteFirst};
 use super::split;
 use crate::commands::mask;
 use crate::failure::Failure;
 use hind_acceptors::options::{Password, UserRequest};
 use hind_config::security::users::{User, UserError, UserFiles};
+use hind_instance::user_files::{UserFilesOnDisk, WriteFirst};
 use hind_model::json::Json;
 
 /// Carries out a request, and returns its result as Artemis does.

@@ -2,8 +2,8 @@
 //! Where an instance's broker properties are: the files of `run --properties` or `-Dbroker.properties`, else
 //! `etc/broker.properties`; and `-Dbrokerconfig.…` words.
 
+use crate::configuration::{Files, Remark};
 use crate::instance::Instance;
-use crate::instance::configuration::{Files, Remark};
 use hind_config::BrokerProperties;
 use hind_config::properties_file::PropertiesFile;
 use hind_model::json::Json;

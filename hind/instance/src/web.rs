@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The web server's configuration: `<web>` of bootstrap.xml, and Hawtio's properties in the instance's profile.
 
-use crate::instance::configuration::Remark;
-use crate::instance::realms::{self, Realms};
-use crate::instance::{Instance, access, profile};
+use crate::configuration::Remark;
+use crate::instance::Instance;
+use crate::realms::{self, Realms};
+use crate::{access, profile};
 use hind_acceptors::http::{LoginRules, SiteOptions};
 use hind_acceptors::system::memory::Memory;
 use hind_config::security::bootstrap::Security;

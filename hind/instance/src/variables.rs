@@ -3,8 +3,8 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::instance::java_properties;
 use crate::instance::{self, Instance};
+use crate::java_properties;
 use std::path::Path;
 
 /// A name's value: a `-D` word of the profile, what the launcher or the JVM would define, or an environment variable.

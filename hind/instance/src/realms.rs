@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The security domains that bootstrap.xml and the acceptors name, with their users files.
 
+use crate::configuration::Remark;
+use crate::directory_tls;
 use crate::instance::Instance;
-use crate::instance::configuration::Remark;
-use crate::instance::directory_tls;
-use crate::instance::variables;
+use crate::variables;
 use hind_config::BrokerProperties;
 use hind_config::file_error::FileError;
 use hind_config::properties_file::PropertiesFile;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! TLS to LDAP directories. Artemis uses the JVM's default context for it, which `-Djavax.net.ssl.*` configures.
 
+use crate::configuration::Remark;
 use crate::instance::Instance;
-use crate::instance::configuration::Remark;
 use hind_config::Level;
 use hind_tls::{Client, Options, Secret, StoreFile};
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Loads the access rules of Jolokia and the console: management.xml, jolokia-access.xml and the profile's properties.
 
-use crate::instance::configuration::{Remark, xml_text};
-use crate::instance::{Instance, variables};
+use crate::configuration::{Remark, xml_text};
+use crate::instance::Instance;
+use crate::variables;
 use hind_acceptors::http::{Access, Names};
 use hind_config::access::{Restrictions, RoleAccess};
 use hind_config::{ConfigError, Level, Settings};

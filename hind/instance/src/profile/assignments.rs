@@ -5,6 +5,7 @@
 //! `if [ -z "$NAME" ]` is evaluated; assignments under any other one apply.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 /// Stands in a value for what only a shell could compute, such as the output of a command.
 pub const UNKNOWN: char = '\0';
@@ -17,6 +18,12 @@ pub struct Profile<'a> {
     values: BTreeMap<String, String>,
     exported: BTreeSet<String>,
     environment: &'a dyn Fn(&str) -> Option<String>,
+}
+
+impl fmt::Debug for Profile<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.values.keys()).finish()
+    }
 }
 
 pub fn read<'a>(text: &str, environment: &'a dyn Fn(&str) -> Option<String>) -> Profile<'a> {

@@ -3,12 +3,13 @@
 
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
-use crate::instance::realms::{self, user_files};
-use crate::instance::variables;
+use crate::realms::{self, user_files};
+use crate::variables;
 use hind_config::properties_file::PropertiesFile;
-use hind_config::security::bootstrap::Security;
+use hind_config::security::bootstrap::{BootstrapUsers, Security};
 use hind_config::security::login_config::{LoginConfig, Realm};
 use hind_config::security::users::UserFiles;
+use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -130,6 +131,46 @@ impl UserFilesOnDisk {
         };
         lock().map_err(|error| Failure::io("lock", &self.lock, &error))
     }
+}
+
+/// Adds or resets the bootstrap users of the basic security manager, and keeps its other users.
+pub fn add_bootstrap_users(instance: &Instance, users: &BootstrapUsers) -> Outcome {
+    let known = match users {
+        BootstrapUsers::None => UserFiles::default(),
+        BootstrapUsers::One {
+            name,
+            password,
+            role,
+        } => {
+            let mut one = UserFiles::default();
+            one.add(name, password, std::slice::from_ref(role))
+                .map_err(|error| failed("create bootstrap", name, &error))?;
+            one
+        }
+        BootstrapUsers::InFiles { users, roles } => UserFilesOnDisk::at(
+            instance,
+            &instance.etc.join(users),
+            &instance.etc.join(roles),
+        )
+        .read()?,
+    };
+    UserFilesOnDisk::basic(instance)?.edit(WriteFirst::Roles, |files| {
+        for user in known.list() {
+            let stored = known.users.get(&user.name).unwrap_or_default();
+            let is_new = files.users.get(&user.name).is_none();
+            match is_new {
+                true => files.add(&user.name, stored, &user.roles),
+                false => files.reset(&user.name, Some(stored), Some(&user.roles)),
+            }
+            .map_err(|error| failed("create bootstrap", &user.name, &error))?;
+        }
+        Ok(())
+    })
+}
+
+/// The failure of an edit, in Artemis's words.
+pub fn failed(doing: &str, name: &str, reason: &dyn Display) -> Failure {
+    Failure::new(format!("Failed to {doing} user {name}. Reason: {reason}"))
 }
 
 /// Writes a file beside the old one, with its permissions (or for the owner alone), and puts it in its place: a reader

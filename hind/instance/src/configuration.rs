@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Loads all configuration files of an instance, or reports all their errors.
 
+use crate::broker_properties;
 use crate::instance::Instance;
-use crate::instance::broker_properties;
-use crate::instance::realms::{self, Realms};
-use crate::instance::variables;
-use crate::instance::web::WebConfiguration;
+use crate::realms::{self, Realms};
+use crate::variables;
+use crate::web::WebConfiguration;
 use hind_acceptors::auth::login_modules::Open;
+use hind_acceptors::logging::catalogue;
+use hind_acceptors::logging::line::Line;
 use hind_acceptors::startup::assembly::{self, BadParameter};
 use hind_config::encoding::decode_xml;
 use hind_config::file_error::FileError;
@@ -332,6 +334,13 @@ pub fn log_settings(
 }
 
 impl Remark {
+    pub fn log(&self) {
+        match self.level {
+            Level::Info => Line::server_info(self.to_string()).log(),
+            Level::Warn => catalogue::configuration::CONFIGURATION_WARNING.log(self),
+        }
+    }
+
     pub fn is_warning(&self) -> bool {
         self.level == Level::Warn
     }

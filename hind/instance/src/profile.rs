@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `-Dname=value` words by which an instance's profile defines variables for its configuration files.
 
-pub(crate) mod assignments;
+pub mod assignments;
 
 use hind_config::properties_file::PropertiesFile;
 use std::fs;
