@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What other modules read of a queue.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptions;
@@ -176,7 +177,7 @@ impl Queue {
     }
 
     /// Its consumers, without browsers.
-    pub(crate) fn consumers(&self) -> &OrderedMap<ConsumerKey, Box<Consumer>> {
+    pub(crate) fn consumers(&self) -> &BTreeMap<ConsumerKey, Box<Consumer>> {
         &self.consumers
     }
 

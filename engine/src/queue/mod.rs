@@ -35,6 +35,7 @@ pub(crate) mod slow_consumer;
 pub mod tally;
 pub(crate) mod update;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::queue_options;
@@ -169,7 +170,8 @@ with_released_fields! {
         ring_len: usize,
         last_slow_check: Option<Box<LastCheck>>,
         /// Boxed, because most queues have one and a node of the map has space for eleven.
-        consumers: OrderedMap<ConsumerKey, Box<Consumer>>,
+        // A B-tree finds one of a few keys in fewer instructions, and every delivery searches here.
+        consumers: BTreeMap<ConsumerKey, Box<Consumer>>,
         redistributor: Option<Box<Redistributor>>,
         /// The number of termini whose links are attached or may resume.
         sources: usize,
@@ -227,7 +229,7 @@ impl Queue {
             values: None,
             ring_len: 0,
             last_slow_check: None,
-            consumers: OrderedMap::new(),
+            consumers: BTreeMap::new(),
             redistributor: None,
             sources: 0,
             browsers: OrderedMap::new(),

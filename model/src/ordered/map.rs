@@ -268,7 +268,19 @@ fn release_capacity<T>(list: &mut Vec<T>) {
 
 impl<K: Ord, V> OrderedMap<K, V> {
     /// Where the key is (`Ok`) or belongs (`Err`). Only in the tail can that be after the last entry.
+    #[inline]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    where
+        K: Borrow<Q>,
+    {
+        // Every message is looked up in several maps that are usually empty.
+        match self.is_empty() {
+            true => Err(Place::FIRST),
+            false => self.search(key),
+        }
+    }
+
+    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
     where
         K: Borrow<Q>,
     {

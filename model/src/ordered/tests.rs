@@ -36,7 +36,9 @@ impl Both {
         let near = model.range(key..).next().map_or(key, |(key, _)| *key);
         match choice % 200 {
             0 => {
-                let keeps = |at: &u64, _: &mut Value| at % 5 != 0 && !(key..key + 60).contains(at);
+                let keeps = |at: &u64, _: &mut Value| {
+                    !at.is_multiple_of(5) && !(key..key + 60).contains(at)
+                };
                 map.retain(keeps);
                 model.retain(keeps);
             }
