@@ -28,7 +28,7 @@ use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::{Membership, Own};
-use crate::pair::{Pair, Progress, Role};
+use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::query::Queries;
 use crate::replication::Replication;
 use crate::settings::new_engine;
@@ -125,6 +125,17 @@ impl Node {
     pub fn with_work_budget(self, work_budget: u64) -> Self {
         Self {
             work_budget,
+            ..self
+        }
+    }
+
+    /// Replaces the default options of a replicated broker that has not started.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_pair_options(self, options: PairOptions) -> Self {
+        let replication = self.replication.map(|it| it.with_options(options));
+        Self {
+            replication,
             ..self
         }
     }

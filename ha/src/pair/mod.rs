@@ -28,6 +28,7 @@ mod lease;
 mod level;
 mod lifecycle;
 mod network_check;
+mod options;
 mod order;
 mod passive;
 mod peer_lookup;
@@ -54,6 +55,8 @@ use data_loss::Damage;
 use heartbeat::Heartbeats;
 pub use hind_model::ha::PairSettings;
 use network_check::Check;
+#[doc(hidden)]
+pub use options::PairOptions;
 pub use order::{Order, View};
 use probe::Probe;
 pub use role::{AfterHandOver, Role};
@@ -98,6 +101,7 @@ struct Peer {
 #[derive(Debug)]
 pub struct Pair {
     settings: PairSettings,
+    options: PairOptions,
     role: Role,
     links: OrderedMap<LinkId, Peer>,
     /// The link to the other broker of the pair.
@@ -151,6 +155,7 @@ impl Pair {
             client_topology: ClientTopology::new(settings.peer_address.clone()),
             isolation: settings.isolation,
             settings,
+            options: PairOptions::default(),
             voter_set: VoterSet::default(),
             candidates: Candidates::default(),
             step_out_sent: false,
@@ -175,6 +180,13 @@ impl Pair {
             damage: None,
             peer_synced: PeerSynced::default(),
         }
+    }
+
+    /// Replaces the default options.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_options(self, options: PairOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// The broker's current role.

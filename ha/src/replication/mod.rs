@@ -24,7 +24,7 @@ use hind_model::time::Instant;
 use crate::effect::Effects;
 use crate::input::Input;
 use crate::integrity::{Repairs, Round, Scrub};
-use crate::pair::{Pair, Progress, Role};
+use crate::pair::{Pair, PairOptions, Progress, Role};
 use crate::peer::{LinkId, Message, PeerEvent};
 use crate::reads::Reads;
 pub use crate::rejoin::TailCut;
@@ -86,6 +86,11 @@ impl Replication {
             outgoing_merge: None,
             incoming_merge: None,
         }
+    }
+
+    pub fn with_options(self, options: PairOptions) -> Self {
+        let pair = self.pair.with_options(options);
+        Self { pair, ..self }
     }
 
     pub fn pair(&self) -> &Pair {

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The settings of a replicated broker that [`PairSettings`](super::PairSettings) lacks. That type is released, and
+//! cannot gain a field.
+
+use std::time::Duration;
+
+/// Further settings of one broker of a replicated set.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PairOptions {
+    /// The broker may refuse connections at its own address while it is passive (`whilePassive=closed`).
+    pub closes_port: bool,
+    /// `replacement-delay`: how long the place of a lost replica is kept for it.
+    pub replacement_delay: Duration,
+    /// `min-in-sync`: how many disks must have a record before it is acknowledged.
+    pub min_in_sync: u32,
+}
+
+impl Default for PairOptions {
+    fn default() -> Self {
+        Self {
+            closes_port: false,
+            replacement_delay: Duration::from_secs(5),
+            min_in_sync: 1,
+        }
+    }
+}
