@@ -255,6 +255,7 @@ impl Supervisor {
             DeferredEffect::Store(request) => self.handle_store_request(request),
             DeferredEffect::Door(HostCommand::Ajar) => self.open_acceptors(false),
             DeferredEffect::Door(HostCommand::Open) => self.open_acceptors(true),
+            DeferredEffect::Door(HostCommand::Listen(_)) => {}
             DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
             DeferredEffect::Door(HostCommand::Close) => {
                 self.context.serves.send_replace(false);

@@ -85,6 +85,10 @@ pub enum HostCommand {
     Open,
     /// Listen as a passive broker: accept peers, and redirect or refuse clients.
     Ajar,
+    /// Open (`true`) or close the acceptors that have `whilePassive=closed`, although the node does not serve. They are closed
+    /// at first, and [`Open`](Self::Open) opens them too.
+    #[doc(hidden)]
+    Listen(bool),
     /// Accept no more clients.
     Close,
     /// Accept clients through the acceptor of this name again: an operator had stopped it.

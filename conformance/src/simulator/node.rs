@@ -444,6 +444,7 @@ impl Process {
                 HostCommand::Again => self.actions.push_back(HostAction::Again),
                 HostCommand::Ajar => self.redirects = true,
                 HostCommand::Close
+                | HostCommand::Listen(_)
                 | HostCommand::Start(_)
                 | HostCommand::Stop(_)
                 | HostCommand::Discover(_)

@@ -245,6 +245,7 @@ impl Hosts {
                 self.end_process(of.machine, Crash::Kill);
             }
             HostCommand::Start(_)
+            | HostCommand::Listen(_)
             | HostCommand::Stop(_)
             | HostCommand::Lock(..)
             | HostCommand::Discover(_)
