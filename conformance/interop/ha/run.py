@@ -45,8 +45,14 @@ class Outcome(NamedTuple):
     restarts: int  # programs that ended before they were told to
     call_timeouts: int
     gaps: dict[tuple[str, str], float]  # (event, protocol) → seconds
-    remarks: list[str]
-    broken_off: bool
+    remarks: list[str]  # what did not come about; each fails the run
+
+    def check(self, may_split: bool = False) -> None:
+        """Fails unless every step came about, nothing was lost and, unless the brokers `may_split`, only one served at a time."""
+        print(f"{self.acknowledged} acknowledged, lost: {self.lost or 'none'}, {self.late} late answers")
+        assert not self.lost, f"lost: {self.lost}; {self.remarks}"
+        assert not self.late or may_split, "a broker answered after its successor"
+        assert not self.remarks, "; ".join(self.remarks)
 
 
 def cli_default(xml: str) -> str:
@@ -61,7 +67,7 @@ def checks_for_active(xml: str) -> str:
 
 
 class Run:
-    """`a` is the primary, `b` the backup. Every verb returns when its condition holds, or notes that it does not."""
+    """`a` is the primary, `b` the backup. Every verb returns when its condition holds, or remarks that it does not, which fails the run."""
 
     def __init__(
         self, nodes: Sequence[Node], network: Network, folder: Path, pace: Pace, protocols: Sequence[str], arbiter: Arbiter | None = None
@@ -99,6 +105,7 @@ class Run:
         print(f"    {text}", flush=True)
 
     def remark(self, text: str) -> None:
+        """The run has failed. It goes on, so that the ledger still shows what is lost."""
         self.remarks.append(text)
         print(f"    ! {text}", flush=True)
 
@@ -183,15 +190,13 @@ class Run:
 
     def play(self, scenario: Callable[["Run"], None]) -> Outcome:
         """The whole of it; a scenario that cannot go on is broken off, and the ledger speaks all the same."""
-        broken_off = False
         try:
             scenario(self)
         except (AssertionError, BrokerFailure, subprocess.SubprocessError, OSError) as failure:
-            broken_off = True
             self.remark(f"broken off: {failure}")
-        return self.finish(broken_off)
+        return self.finish()
 
-    def finish(self, broken_off: bool) -> Outcome:
+    def finish(self) -> Outcome:
         """Everything is consumed; what the ledger says then."""
         self.programs.finish()
         ledger = self.programs.ledger.read()
@@ -207,8 +212,7 @@ class Run:
             restarts=len(self.programs.ended_early),
             call_timeouts=ledger.call_timeouts(),
             gaps={(texts[event], protocol): seconds for (event, protocol), seconds in sorted(gaps.items())},
-            remarks=self.remarks + [f"{program} ended early" for program in self.programs.ended_early],
-            broken_off=broken_off)
+            remarks=self.remarks + [f"{program} ended early" for program in self.programs.ended_early])
 
     def end(self) -> None:
         self.programs.end()

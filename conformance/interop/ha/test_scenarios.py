@@ -13,7 +13,8 @@ Without options these are the runs of CI. Any of the options below replaces them
 
 The two brokers and their clients each have a network namespace, so this needs root. The clients are stomp.py, paho-mqtt,
 python-qpid-proton, and the JMS clients of Artemis 2.44 (`core`), Artemis 2.57 (`core57`), Qpid (`amqp-jms`) and ActiveMQ Classic
-(`openwire`). If a fault leaves two brokers active, what stays on the wrong one counts as lost.
+(`openwire`). If a fault leaves two brokers active, what stays on the wrong one counts as lost. A run also fails if a client is not served
+again, or the pair does not form again.
 
 With `--against=artemis`, Artemis 2.44 loses messages in `rolling-restart`, `cut-long` and `acceptor-stopped`.
 """
@@ -121,8 +122,4 @@ def run(setup, network, arbiter, program, tmp_path, pytestconfig):
 def test_nothing_acknowledged_is_lost(run, scenario, outcomes, pytestconfig):
     outcome = run.play(scenario.play)
     outcomes[scenario.title].append(outcome)
-    print(f"{outcome.acknowledged} acknowledged, lost: {outcome.lost or 'none'}, {outcome.late} late answers")
-    assert not outcome.broken_off, outcome.remarks
-    assert not outcome.lost
-    assert not outcome.late or pytestconfig.getoption("--isolation-policy") == "available", "a broker answered after its successor"
-    assert not outcome.restarts, outcome.remarks
+    outcome.check(may_split=pytestconfig.getoption("--isolation-policy") == "available")
