@@ -7,7 +7,7 @@
 use std::collections::HashSet;
 use std::hash::{BuildHasherDefault, Hasher};
 
-const ENCODING_BYTES_MAX: usize = 128;
+const ENCODING_BYTES_MAX: usize = 152;
 
 /// The bytes of one state. Different states of a model must have different encodings of equal length.
 #[derive(Debug)]

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An explicit-state model checker for the HA protocol.
 //!
-//! Section numbers (§5) and rule ids (C7) in this crate are those of `docs/internals/ha-protocol.md`. There are two models,
-//! [`pair`] and [`voters`], and two ways to search them, [`explore`] and [`walk`]. A [`mutant`] removes one rule
+//! Section numbers (§5) and rule ids (C7) in this crate are those of `docs/internals/ha-protocol.md`. There are three models,
+//! [`pair`], [`set`] and [`voters`], and two ways to search them, [`explore`] and [`walk`]. A [`mutant`] removes one rule
 //! from a model; its counterexample shows that the rule is needed and that the checker notices its absence.
 
 #![forbid(unsafe_code)]
@@ -11,10 +11,12 @@ mod arguments;
 mod command;
 mod explore;
 mod fingerprint;
+mod mark;
 mod model;
 mod mutant;
 mod pair;
 mod scope;
+mod set;
 mod side;
 #[cfg(test)]
 mod tests;

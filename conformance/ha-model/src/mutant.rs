@@ -116,11 +116,35 @@ pub enum Mutant {
     MergeNoDedup,
     /// M7: a tail is deleted before its merged records have passed the gate.
     AsideEarlyDelete,
+    /// R1: the consent of any idle broker counts, so a replaced replica may vote itself active.
+    ReplacedReplicaElected,
+    /// R2: a broker consents although its history shows a later epoch with a third broker.
+    ConsentIgnoresSuccessor,
+    /// R2: a broker that has given up its files consents although its epoch is above the asker's.
+    ConsentWithoutHistory,
+    /// R3: another broker becomes the replica while the lost one may be in the in-sync set.
+    ReplaceBeforeShrink,
+    /// R4: the `Hello` of a spare ends the replica's right to take over.
+    SpareEndsWait,
+    /// R5: a spare is never told that the replica's place is free.
+    NoVacancy,
+    /// R5: the `Leave` of a spare counts as that of the lost replica.
+    SpareLeaveCounts,
+    /// R5: the active broker continues without a displaced replica before that has sent `Leave`.
+    DisplaceWithoutLeave,
+    /// R6: D4 applies although a third broker may hold more.
+    SpareClaimsLostData,
+    /// §18: the active broker takes the closed port of its replica as a proof of death.
+    ClosedPortIsDeath,
+    /// §18, A8: a broker serves before its port is open.
+    ActiveKeepsPortClosed,
+    /// §18: an idle broker never opens its port.
+    PortStaysClosed,
 }
 
 /// The mutants applied to a model. The default, the empty set, is the protocol itself.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct MutantSet(u64);
+pub struct MutantSet(u128);
 
 impl MutantSet {
     pub fn with(self, mutant: Mutant) -> Self {

@@ -4,13 +4,15 @@
 use crate::explore::{Liveness, SearchLimits, SearchOutcome, explore};
 use crate::mutant::{Mutant, MutantSet};
 use crate::pair::{Faults, Kind, Pair};
+use crate::set::{self, Policy, Set};
 use crate::voters::{self, Voters};
 use crate::walk::{WalkLimits, WalkOutcome, walk};
 
-/// An instance of either model.
+/// An instance of one of the models.
 #[derive(Clone, Copy, Debug)]
 pub enum Scope {
     Pair(Pair),
+    Set(Set),
     Voters(Voters),
 }
 
@@ -19,12 +21,15 @@ impl Scope {
     pub fn kind_name(&self) -> String {
         match self {
             Self::Pair(pair) => format!("{:?}", pair.kind),
+            Self::Set(set) => format!("Set{:?}", set.policy),
             Self::Voters(_) => "Voters".to_owned(),
         }
     }
 
     pub fn with_mutant(mut self, mutant: Mutant) -> Self {
-        let (Self::Pair(Pair { mutants, .. }) | Self::Voters(Voters { mutants, .. })) = &mut self;
+        let (Self::Pair(Pair { mutants, .. })
+        | Self::Set(Set { mutants, .. })
+        | Self::Voters(Voters { mutants, .. })) = &mut self;
         *mutants = mutants.with(mutant);
         self
     }
@@ -32,6 +37,7 @@ impl Scope {
     pub fn explore(&self, limits: SearchLimits, liveness: Liveness) -> SearchOutcome {
         match self {
             Self::Pair(pair) => explore(pair, limits, liveness),
+            Self::Set(set) => explore(set, limits, liveness),
             Self::Voters(voters) => explore(voters, limits, liveness),
         }
     }
@@ -39,6 +45,7 @@ impl Scope {
     pub fn walk(&self, seed: u64, limits: WalkLimits) -> WalkOutcome {
         match self {
             Self::Pair(pair) => walk(pair, seed, limits),
+            Self::Set(set) => walk(set, seed, limits),
             Self::Voters(voters) => walk(voters, seed, limits),
         }
     }
@@ -61,6 +68,16 @@ pub fn search_scopes() -> Vec<(String, Scope)> {
         if kind == Kind::NetworkCheck {
             add("isolated", isolated());
         }
+        if kind == Kind::SafeActive {
+            add("closed", closed(kind));
+        }
+    }
+    for policy in Policy::ALL {
+        let mut add = |name, set| scopes.push((format!("Set{policy:?}/{name}"), Scope::Set(set)));
+        add("narrow", narrow_set(policy));
+        add("deep", deep_set(policy));
+        add("crashy", crashy_set(policy));
+        add("wide", wide_set(policy));
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters())));
     scopes
@@ -79,6 +96,12 @@ pub fn walk_scopes() -> Vec<(String, Scope)> {
         if kind == Kind::NetworkCheck {
             add("/isolated", isolated_walk());
         }
+        if kind == Kind::SafeActive {
+            add("/closed", closed_walk());
+        }
+    }
+    for policy in Policy::ALL {
+        scopes.push((format!("Set{policy:?}"), Scope::Set(set_walk(policy))));
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters_walk())));
     scopes
@@ -105,6 +128,7 @@ pub fn wide(kind: Kind) -> Pair {
         loss_only: false,
         starts_sole: false,
         peer_lease: false,
+        closes_port: false,
     }
 }
 
@@ -184,6 +208,61 @@ pub fn isolated() -> Pair {
     pair
 }
 
+/// Closed ports, with two crashes so that both brokers can be idle.
+pub fn closed(kind: Kind) -> Pair {
+    let mut pair = narrow(kind);
+    pair.closes_port = true;
+    pair.faults.crashes = 2;
+    pair.faults.hand_overs = 1;
+    pair
+}
+
+/// One crash and one link failure: enough to replace the replica and then the active broker.
+pub fn narrow_set(policy: Policy) -> Set {
+    Set {
+        policy,
+        mutants: MutantSet::default(),
+        messages: 0,
+        faults: set::Faults {
+            crashes: 1,
+            link_failures: 1,
+            ..set::Faults::default()
+        },
+        epoch_max: 10,
+    }
+}
+
+/// One fault of each kind that changes the roles.
+fn deep_set(policy: Policy) -> Set {
+    let mut set = narrow_set(policy);
+    set.faults.hand_overs = 1;
+    set.faults.displacements = 1;
+    set.faults.give_ups = 1;
+    set
+}
+
+/// Every broker can crash, with records that are not synced.
+fn crashy_set(policy: Policy) -> Set {
+    Set {
+        messages: 1,
+        faults: set::Faults {
+            crashes: 3,
+            link_failures: 1,
+            stalls: 1,
+            ..set::Faults::default()
+        },
+        ..narrow_set(policy)
+    }
+}
+
+fn wide_set(policy: Policy) -> Set {
+    let mut set = deep_set(policy);
+    set.messages = 1;
+    set.faults.crashes = 2;
+    set.faults.link_failures = 2;
+    set
+}
+
 pub fn voters() -> Voters {
     Voters {
         mutants: MutantSet::default(),
@@ -238,6 +317,28 @@ fn peer_lease_walk(kind: Kind) -> Pair {
         peer_lease: true,
         consumer_acks: 2,
         ..base_walk(kind)
+    }
+}
+
+fn closed_walk() -> Pair {
+    Pair {
+        closes_port: true,
+        ..long_walk(Kind::SafeActive)
+    }
+}
+
+fn set_walk(policy: Policy) -> Set {
+    Set {
+        messages: 4,
+        faults: set::Faults {
+            crashes: 8,
+            link_failures: 6,
+            hand_overs: 3,
+            displacements: 3,
+            give_ups: 3,
+            stalls: 4,
+        },
+        ..narrow_set(policy)
     }
 }
 

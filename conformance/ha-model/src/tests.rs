@@ -53,12 +53,30 @@ fn small_scopes_are_searched_completely_without_a_violation() {
     for (name, size) in [
         ("SafeActive/deep", (87_911, 331_656)),
         ("SafeStandby/deep", (145_477, 555_252)),
+        ("SetSafe/narrow", (2_312, 4_581)),
+        ("SetStandby/narrow", (3_154, 6_047)),
+        ("SetArbiter/narrow", (4_124, 8_721)),
     ] {
         let (_, scope) = scopes.iter().find(|(other, _)| other == name).expect(name);
         let outcome = scope.explore(states(200_000), Liveness::OneIn(16));
         assert_no_violation(name, outcome.counterexample.as_ref());
         assert!(outcome.complete, "{name}");
         assert_eq!((outcome.states, outcome.transitions), size, "{name}");
+    }
+}
+
+#[test]
+fn the_narrow_scopes_of_a_set_apply_every_rule_and_every_state_converges() {
+    let scopes = search_scopes().into_iter();
+    let narrow: Vec<_> = scopes
+        .filter(|(name, _)| name.ends_with("/narrow"))
+        .collect();
+    assert_eq!(narrow.len(), 3);
+    for (name, scope) in narrow {
+        let outcome = scope.explore(states(10_000), Liveness::OneIn(1));
+        assert_no_violation(&name, outcome.counterexample.as_ref());
+        assert!(outcome.complete, "{name}");
+        assert_eq!(outcome.unused_rules, [""; 0], "{name}");
     }
 }
 
@@ -165,6 +183,52 @@ fn mutants_of_the_network_check_split_a_pair_without_a_link_failure() {
             ("RestartChecks NetworkCheck", 7, TwoHolders),
             ("FailedCheckRetried NetworkCheck", 9, TwoHolders),
             ("TailDiscarded NetworkCheck", 9, MessageNotDurable),
+        ],
+    );
+}
+
+#[test]
+fn mutants_of_closed_ports_prove_a_false_death_or_block_the_pair() {
+    assert_killed(
+        60_000,
+        &[
+            ("ClosedPortIsDeath SafeActive", 7, MessageNotAtServer),
+            ("ClosedPortIsDeath SafeStandby", 7, TwoServing),
+            ("ClosedPortIsDeath SetSafe", 4, TwoHolders),
+            ("ActiveKeepsPortClosed SafeActive", 12, TwoServing),
+        ],
+    );
+    assert_killed(100, &[("PortStaysClosed SafeActive", 2, NoConvergence)]);
+}
+
+#[test]
+fn mutants_of_the_election_in_a_set_activate_a_stale_copy() {
+    assert_killed(
+        100_000,
+        &[
+            ("ReplacedReplicaElected SetSafe", 4, TwoServing),
+            ("ReplacedReplicaElected SetStandby", 4, TwoServing),
+            ("ConsentIgnoresSuccessor SetSafe", 11, MessageNotAtServer),
+            ("ConsentWithoutHistory SetSafe", 14, TwoServing),
+            ("SpareClaimsLostData SetSafe", 14, TwoServing),
+            ("SpareClaimsLostData SetArbiter", 14, MessageNotAtServer),
+            ("StaleCandidate SetArbiter", 3, MessageNotAtServer),
+        ],
+    );
+}
+
+#[test]
+fn mutants_of_the_replacement_of_a_replica_split_or_block_the_set() {
+    assert_killed(
+        5_000,
+        &[
+            ("ReplaceBeforeShrink SetSafe", 6, MessageNotAtServer),
+            ("ReplaceBeforeShrink SetStandby", 3, TwoServing),
+            ("ReplaceBeforeShrink SetArbiter", 7, MessageNotAtServer),
+            ("SpareLeaveCounts SetSafe", 6, TwoHolders),
+            ("DisplaceWithoutLeave SetStandby", 4, TwoServing),
+            ("SpareEndsWait SetSafe", 3, NoReplacement),
+            ("NoVacancy SetArbiter", 2, NoReplacement),
         ],
     );
 }

@@ -5,6 +5,7 @@ use crate::explore::{Liveness, SearchLimits, SearchOutcome};
 use crate::mutant::Mutant::{self, *};
 use crate::pair::{Kind, Pair};
 use crate::scope::{self, Scope, narrow, wide};
+use crate::set::{Policy, Set};
 
 const LIVENESS: Liveness = Liveness::OneIn(4);
 
@@ -69,6 +70,8 @@ pub fn trials() -> Vec<Trial> {
         available_trials(),
         network_check_trials(),
         voters_trials(),
+        closed_port_trials(),
+        set_trials(),
     ];
     groups.into_iter().flatten().collect()
 }
@@ -265,4 +268,47 @@ fn voters_trials() -> Vec<Trial> {
             JoinLowerEpoch,
         ],
     )
+}
+
+fn closed_port_trials() -> Vec<Trial> {
+    let closed = |kind| Scope::Pair(scope::closed(kind));
+    let mut trials = in_scope(
+        closed(Kind::SafeActive),
+        &[ClosedPortIsDeath, ActiveKeepsPortClosed, PortStaysClosed],
+    );
+    trials.push(Trial::new(ClosedPortIsDeath, closed(Kind::SafeStandby)));
+    trials
+}
+
+fn set_trials() -> Vec<Trial> {
+    let mut trials = Vec::new();
+    for policy in Policy::ALL {
+        let mut add = |mutants: &[Mutant], widen: fn(&mut Set)| {
+            let mut set = scope::narrow_set(policy);
+            widen(&mut set);
+            trials.extend(in_scope(Scope::Set(set), mutants));
+        };
+        add(&[ReplaceBeforeShrink], |set| set.messages = 1);
+        add(&[NoVacancy], |_| {});
+        if policy == Policy::Arbiter {
+            add(&[StaleCandidate], |_| {});
+            add(&[SpareClaimsLostData], |set| {
+                set.faults.crashes = 2;
+                set.faults.give_ups = 1;
+            });
+            continue;
+        }
+        add(
+            &[ReplacedReplicaElected, SpareEndsWait, SpareLeaveCounts],
+            |_| {},
+        );
+        add(&[DisplaceWithoutLeave], |set| set.faults.displacements = 1);
+        add(&[ConsentIgnoresSuccessor], |set| set.faults.hand_overs = 1);
+        add(&[ConsentWithoutHistory, SpareClaimsLostData], |set| {
+            set.faults.give_ups = 1
+        });
+    }
+    let safe = Scope::Set(scope::narrow_set(Policy::Safe));
+    trials.push(Trial::new(ClosedPortIsDeath, safe));
+    trials
 }

@@ -17,6 +17,7 @@ pub enum Violation {
     StaleAck,
     DuplicateRecord,
     NoConvergence,
+    NoReplacement,
 }
 
 impl fmt::Display for Violation {
@@ -36,7 +37,10 @@ impl fmt::Display for Violation {
             Self::TwoHolders => "one_holder: one epoch has two holders",
             Self::StaleAck => "no_stale_ack: a superseded active broker acknowledged a message",
             Self::DuplicateRecord => "merge_once: a log holds one record twice",
-            Self::NoConvergence => "liveness: the pair does not converge after the faults stop",
+            Self::NoConvergence => "liveness: the brokers do not converge after the faults stop",
+            Self::NoReplacement => {
+                "liveness: two brokers do not become an in-sync pair when the third dies"
+            }
         })
     }
 }

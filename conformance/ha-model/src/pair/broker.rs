@@ -5,6 +5,7 @@ use super::Kind;
 use super::lease::Lease;
 use super::log::{Content, Log};
 use super::register::{Reply, Request};
+use crate::mark::Mark;
 
 const LOG_RECORDS_MAX: usize = 6;
 const SET_ASIDE_RECORDS_MAX: usize = 12;
@@ -19,18 +20,6 @@ pub enum Role {
     Active,
     /// Active, but draining for a hand-over: it takes no new commands.
     Frozen,
-}
-
-/// Which broker may hold acknowledged records (§2), in the order of the rank of S1.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mark {
-    /// The peer may hold more.
-    #[default]
-    Out,
-    /// This broker holds everything, and so may the peer.
-    In,
-    /// The peer cannot hold more.
-    Sole,
 }
 
 /// The result of the network check that follows the loss of the peer (N2).
@@ -83,6 +72,8 @@ pub struct Broker {
     pub check: Check,
     /// The host reaches neither the peer nor the addresses of the network check.
     pub isolated: bool,
+    /// The port refuses connections although the process runs (§18).
+    pub port_closed: bool,
 
     /// In flight to the arbiter.
     pub request: Option<Request>,
@@ -176,6 +167,7 @@ impl Broker {
             (self.check == Check::Passed, " check-passed"),
             (self.check == Check::Failed, " check-failed"),
             (self.isolated, " isolated"),
+            (self.port_closed, " port-closed"),
         ];
         text.extend(flags.iter().filter(|(set, _)| *set).map(|(_, name)| *name));
         text += &format!(" log {} synced {}", self.log, self.synced);

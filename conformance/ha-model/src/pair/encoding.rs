@@ -57,6 +57,7 @@ fn put_broker(out: &mut Encoding, broker: &Broker) {
         sent_counted_in,
         check,
         isolated,
+        port_closed,
         request,
         reply,
         late_request,
@@ -78,7 +79,8 @@ fn put_broker(out: &mut Encoding, broker: &Broker) {
     let drifted = u8::from(held.drifted) | u8::from(requested.drifted) << 1;
     out.put([replica_durable, held.ticks, requested.ticks]);
     out.put([drifted, granted_ticks]);
-    out.put([u8::from(has_proof) | u8::from(isolated) << 1 | (check as u8) << 2]);
+    let network = u8::from(isolated) << 1 | (check as u8) << 2 | u8::from(port_closed) << 4;
+    out.put([u8::from(has_proof) | network]);
     out.put([counted, sent_counted_in].map(u8::from));
     out.put(request.map_or([0; 2], request_bytes));
     out.put(reply.map_or([0; 4], reply_bytes));

@@ -4,11 +4,12 @@
 //! The schedule runs in rounds with one tick between them. In a round each broker applies each rule a bounded
 //! number of times, so that a rule that is always enabled, such as a refused claim, cannot starve the others.
 
-use super::broker::{Mark, Role};
+use super::broker::Role;
 use super::register::Operation;
 use super::state::State;
 use super::step::{Detail, Rule, Step};
 use super::{Pair, invariants, successors};
+use crate::mark::Mark;
 use crate::model::Phase;
 use crate::side::Side;
 use crate::violation::Violation;

@@ -5,10 +5,11 @@
 //! Under `safe-standby` the active broker holds one, granted by the replica: the right to serve.
 
 use super::Kind;
-use super::broker::{Broker, Check, Mark, Message, Role};
+use super::broker::{Broker, Check, Message, Role};
 use super::lease::{Exchange, GRANTOR_TICKS};
 use super::step::{Detail, Rule};
 use super::successors::Successors;
+use crate::mark::Mark;
 use crate::mutant::Mutant;
 use crate::side::Side;
 
@@ -20,6 +21,7 @@ impl Successors<'_> {
         self.shrink();
         self.prove_death();
         self.take_over();
+        self.open_port();
         self.start_and_stop_rules();
     }
 
@@ -81,7 +83,7 @@ impl Successors<'_> {
         let peer_has_no_right = if self.standby_wins() {
             own.has_proof || self.has(Mutant::ShrinkLocalOnly)
         } else {
-            self.grant_is_over()
+            self.grant_is_over() || own.has_proof
         };
         if is_in_sync_active(own) && !own.in_session && peer_has_no_right {
             self.change(Rule::Shrink, |own| {
@@ -108,8 +110,11 @@ impl Successors<'_> {
             is_in_sync_replica(own)
         };
         let peer_is_down = self.peer.role == Role::Down;
-        let is_reset = own.in_session && (peer_is_down || self.has(Mutant::FalseReset));
-        if is_reset && is_holder && own.lease.held.is_running() {
+        let is_reset = own.in_session && (self.is_refused() || self.has(Mutant::FalseReset));
+        let ends_grant =
+            self.has(Mutant::ClosedPortIsDeath) && !self.standby_wins() && is_in_sync_active(own);
+        let has_use = (is_holder && own.lease.held.is_running()) || ends_grant;
+        if is_reset && has_use && self.trusts_refusal() {
             self.change(Rule::ProveDeath, |own| {
                 own.has_proof = true;
                 own.in_session = false;
@@ -149,7 +154,7 @@ impl Successors<'_> {
         }
         let is_asking = own.message.is_some() || peer.consent.is_some();
         let may_ask = peer.role != Role::Down && (self.is_searching() || !peer.is_active());
-        if own.mark == Mark::In && !is_asking && may_ask {
+        if own.mark == Mark::In && !is_asking && may_ask && self.may_connect() {
             self.change(Rule::Ask, |own| own.send(Message::Ask, own.epoch));
         }
     }

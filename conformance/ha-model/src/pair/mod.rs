@@ -15,6 +15,7 @@ mod log;
 mod lone;
 mod merge;
 mod network_check;
+mod port;
 mod process;
 mod register;
 mod session;
@@ -23,10 +24,11 @@ mod step;
 mod successors;
 mod time;
 
+use crate::mark::Mark;
 use crate::model::{Model, Phase};
 use crate::mutant::{Mutant, MutantSet};
 use crate::violation::Violation;
-use broker::{Broker, Mark, Role};
+use broker::{Broker, Role};
 pub use state::Faults;
 use state::State;
 use step::{Rule, Step};
@@ -94,6 +96,8 @@ pub struct Pair {
     pub starts_sole: bool,
     /// The in-sync replica renews the lease as well as the arbiter (L4).
     pub peer_lease: bool,
+    /// A passive broker closes its port (§18). Only for `safe` and `safe-standby`.
+    pub closes_port: bool,
 }
 
 impl Pair {
@@ -131,6 +135,7 @@ impl Pair {
         broker.epoch = epoch;
         broker.mark = Mark::Sole;
         broker.message = None;
+        broker.port_closed &= self.has(Mutant::ActiveKeepsPortClosed);
         if self.kind.has_arbiter() {
             broker.lease.held = lease.held;
             broker.lease.requested = lease.requested;

@@ -5,9 +5,10 @@
 //! network, so both checks pass and the logs may fork. Leases and proofs of death only change how long a broker waits
 //! before it acts on its check, so they are left out.
 
-use super::broker::{Broker, Check, Mark, Role};
+use super::broker::{Broker, Check, Role};
 use super::step::Rule;
 use super::successors::Successors;
+use crate::mark::Mark;
 use crate::mutant::Mutant;
 use crate::side::Side;
 

@@ -63,6 +63,7 @@ impl Successors<'_> {
             own.log.truncate(kept);
             own.step_down();
             own.role = Role::Down;
+            own.port_closed = self.model.closes_port;
             own.late_request = own.request.take().or(own.late_request);
             own.reply = None;
             next[self.side.peer()].drop_session_message();

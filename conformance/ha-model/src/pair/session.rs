@@ -2,11 +2,12 @@
 //! Rules of the replication session that hold for every kind (§4).
 
 use super::Kind;
-use super::broker::{Broker, Check, Mark, Role};
+use super::broker::{Broker, Check, Role};
 use super::lease::Exchange;
 use super::register::Operation;
 use super::step::{Detail, Rule};
 use super::successors::Successors;
+use crate::mark::Mark;
 use crate::mutant::Mutant;
 
 impl Successors<'_> {
@@ -103,6 +104,7 @@ impl Successors<'_> {
         own.is_unattached()
             && peer.role == Role::Active
             && !peer.in_session
+            && self.may_connect()
             && (peer.epoch >= own.epoch || self.model.kind.may_split())
             && (!is_claiming || self.has(Mutant::JoinWhileClaiming))
     }
@@ -116,6 +118,7 @@ impl Successors<'_> {
         broker.log.truncate(fork);
         broker.synced = fork;
         broker.role = Role::Replica;
+        broker.port_closed = self.model.closes_port;
         broker.has_proof = false;
         broker.counted = false;
         broker.lease.exchange = Exchange::None;

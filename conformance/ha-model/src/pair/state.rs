@@ -3,11 +3,12 @@
 
 use std::ops::{Index, IndexMut};
 
-use super::broker::{Broker, Mark, Role};
+use super::broker::{Broker, Role};
 use super::lease::{GRANTOR_TICKS, HOLDER_TICKS, Timer};
 use super::log::ContentSet;
 use super::register::{Arbiter, Register};
 use super::{Kind, Pair};
+use crate::mark::Mark;
 use crate::side::{Side, SideSet};
 
 /// How many faults and operator actions of each kind may still happen.
@@ -44,6 +45,7 @@ impl State {
     /// The primary is active in epoch 1; logs are empty and leases have just been granted.
     pub fn initial(model: &Pair) -> Self {
         let [mut primary, mut backup] = initial_brokers(model.starts_sole);
+        backup.port_closed = model.closes_port;
         let register = Register {
             epoch: 1,
             holder: Side::Primary,
