@@ -279,11 +279,13 @@ fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, S
 }
 
 impl BrokerHandle {
-    /// The name and address of each open acceptor. Waits until they are open; empty if the broker ends first.
+    /// The name and address of each open acceptor. Waits until they are open; empty if the broker ends first, or stands by
+    /// with closed ports.
     pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
         let mut addresses = self.addresses.clone();
         self.block_on(async move {
-            let open = addresses.wait_for(|open| !open.is_empty()).await;
+            let open = addresses.wait_for(|open| !open.is_empty() || self.monitor.stands_by());
+            let open = open.await;
             open.map(|open| open.clone()).unwrap_or_default()
         })
         .unwrap_or_default()

@@ -4,6 +4,7 @@
 pub mod analyzer;
 pub(crate) mod management;
 pub(crate) mod monitor;
+mod ports;
 pub(crate) mod state_report;
 pub(crate) mod trim;
 pub mod watchdog;
@@ -43,6 +44,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::task::TaskTracker;
 
 use crate::supervisor::monitor::BrokerMonitor;
+use crate::supervisor::ports::Binding;
 use crate::supervisor::watchdog::Watchdog;
 
 pub use hind_connections::deferred;
@@ -70,6 +72,8 @@ pub struct Supervisor {
     options: BrokerOptions,
     context: Arc<SharedContext>,
     acceptors: Acceptors,
+    /// The node is active, and an acceptor's address is not available yet.
+    binding: Option<Binding>,
     coordinators: Coordinators,
     connections: TaskTracker,
     outgoing: Outgoing,
@@ -121,6 +125,7 @@ impl Supervisor {
             arbiter: arbiter
                 .map(|arbiter| ArbiterClient::open(arbiter, &options.dialer, &context.turn)),
             acceptors: Acceptors::new(acceptors, &context, &connections),
+            binding: None,
             coordinators: Coordinators::default(),
             outgoing: Outgoing::new(&context, assembly::outgoing(&options)),
             searches: Searches::default(),
@@ -173,6 +178,7 @@ impl Supervisor {
         let mut unhealthy = std::pin::pin!(hind_network_check::until_unhealthy(check));
         let drained = Arc::clone(&self.drained);
         let disks = Arc::clone(&self.disks);
+        let mut topology = self.context.turn.watch_topology();
         let ending = loop {
             tokio::select! {
                 effect = deferred.next() => {
@@ -184,6 +190,8 @@ impl Supervisor {
                         *deadline = tokio::time::Instant::now() + self.options.stop_timeout;
                     }
                 }
+                Ok(()) = topology.changed(), if self.has_peer() => self.adjust_ports().await,
+                () = until(self.binding.as_ref().map(|it| it.next)) => self.bind_for_clients().await,
                 _ = tick(&mut watch) => self.watch(),
                 _ = tick(&mut scan) => self.scan(),
                 () = disks.space.changed() => self.scan(),
@@ -246,6 +254,11 @@ impl Supervisor {
             DeferredEffect::Turning(
                 HaEvent::StandsBy | HaEvent::InSync | HaEvent::AwaitsLock { .. },
             ) if self.failed => {}
+            DeferredEffect::Turning(event @ (HaEvent::StandsBy | HaEvent::AwaitsLock { .. })) => {
+                self.monitor.set_standing_by();
+                self.publish_acceptors();
+                self.log_ha_event(&event);
+            }
             DeferredEffect::Turning(event) => self.log_ha_event(&event),
             DeferredEffect::Arbiter(asked) => {
                 if let Some(arbiter) = &self.arbiter {
@@ -253,11 +266,12 @@ impl Supervisor {
                 }
             }
             DeferredEffect::Store(request) => self.handle_store_request(request),
-            DeferredEffect::Door(HostCommand::Ajar) => self.open_acceptors(false),
-            DeferredEffect::Door(HostCommand::Open) => self.open_acceptors(true),
-            DeferredEffect::Door(HostCommand::Listen(_)) => {}
+            DeferredEffect::Door(HostCommand::Ajar) => self.open_to_peers().await,
+            DeferredEffect::Door(HostCommand::Open) => self.open_to_clients().await,
+            DeferredEffect::Door(HostCommand::Listen(listens)) => self.listen(listens).await,
             DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
             DeferredEffect::Door(HostCommand::Close) => {
+                self.binding = None;
                 self.context.serves.send_replace(false);
                 self.outgoing.stop_serving();
                 self.acceptors.close().await;
@@ -326,6 +340,10 @@ impl Supervisor {
 
     /// Logs the lines that scripts wait for before they connect, unless the acceptors could not be opened.
     fn announce_active(&mut self) {
+        if let Some(binding) = &mut self.binding {
+            binding.announces = true;
+            return;
+        }
         let takes_over = std::mem::take(&mut self.takes_over);
         if self.failed || !self.acceptors.is_open() {
             return;
@@ -347,32 +365,6 @@ impl Supervisor {
         } = &self.announcer;
         let lines = pair_lines::lines(event, version, node_id);
         lines.iter().for_each(Line::log);
-    }
-
-    /// Opens the acceptors, to peers only or to clients as well.
-    fn open_acceptors(&mut self, to_clients: bool) {
-        // The node ignores measurements until it serves, and needs one before the first producer.
-        self.scan();
-        // A node that has rejoined its pair has a new engine.
-        self.reported = None;
-        self.report_state();
-        self.context.serves.send_replace(to_clients);
-        if to_clients {
-            self.coordinators.begin();
-        }
-        if !self.acceptors.is_open() {
-            match self.acceptors.open() {
-                Ok(lines) => lines.iter().for_each(Line::log),
-                Err(line) => {
-                    line.log();
-                    self.monitor.failure.get_or_init(|| line.text);
-                    self.failed = true;
-                    self.context.turn.submit(Input::Operator(Operation::Stop));
-                }
-            }
-        }
-        self.publish_acceptors();
-        self.disks.fill_pool();
     }
 
     fn publish_acceptors(&self) {
@@ -461,8 +453,9 @@ impl Supervisor {
     }
 
     async fn turn_clients_away(&mut self) {
+        self.binding = None;
         // Disconnected clients reconnect at once, and must not be reset in the middle of a request.
-        if self.context.peers.is_configured() || self.store.is_some() {
+        if self.has_peer() {
             // The peer takes a closed port for a dead process, so the acceptors stay open. New clients are held until the peer
             // serves and are then redirected, or are refused when the acceptors close.
             self.context.serves.send_replace(false);
@@ -477,7 +470,7 @@ impl Supervisor {
         let Some(timeout) = self.options.patience.take() else {
             return false;
         };
-        if self.context.peers.is_configured() || self.store.is_some() {
+        if self.has_peer() {
             return false;
         }
         self.acceptors.close().await;
@@ -497,6 +490,11 @@ impl Supervisor {
             drained.notify_one();
         });
         true
+    }
+
+    /// Whether the broker belongs to a pair, of either kind.
+    fn has_peer(&self) -> bool {
+        self.context.peers.is_configured() || self.store.is_some()
     }
 
     fn state(&self) -> String {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! [`Settings`], and the order in which the sections of broker.xml are read.
 
+use std::time::Duration;
+
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
@@ -57,6 +59,9 @@ pub struct Settings {
     pub connectors: Vec<Link>,
     /// The HA policy; always a supported one.
     pub ha_policy: HaPolicy,
+    /// `replacement-delay`: how long a replicated broker keeps the place of a lost replica for it.
+    #[doc(hidden)]
+    pub replacement_delay: Duration,
     /// Addresses and queues to deploy at start.
     pub addresses: Vec<Address>,
     /// The diverts.
@@ -164,6 +169,7 @@ pub(crate) fn read(
         reported: Reported::read(core, &connectors, findings),
         connectors: connectors.into_links(),
         ha_policy,
+        replacement_delay: ha_policy::replacement_delay(core, findings),
         diverts: diverts::read(core, &addresses, findings),
         addresses,
         address_settings: address_settings::read(core, findings),

@@ -45,6 +45,8 @@ struct Host {
     acceptors: Vec<Acceptor>,
     /// The acceptors have been opened to clients, and not closed since.
     is_open: bool,
+    /// The broker has announced that it is passive.
+    has_stood_by: bool,
     is_stopping: bool,
     disk: Option<DiskUsage>,
     last_read: Option<Instant>,
@@ -69,6 +71,16 @@ impl BrokerMonitor {
     pub(super) fn set_acceptors(&self, acceptors: Vec<Acceptor>, is_open: bool) {
         let mut host = self.host.lock();
         (host.acceptors, host.is_open) = (acceptors, is_open);
+    }
+
+    pub(super) fn set_standing_by(&self) {
+        self.host.lock().has_stood_by = true;
+    }
+
+    /// Whether the broker has announced that it is passive, and has not opened its acceptors to clients since.
+    pub fn stands_by(&self) -> bool {
+        let host = self.host.lock();
+        host.has_stood_by && !host.is_open
     }
 
     pub(super) fn set_stopping(&self) {

@@ -14,6 +14,7 @@ use hind_connections::login::{Authenticator, LoginChecker};
 use hind_connections::runtime::turn::NodeInterface;
 use hind_connections::session_permits::SessionPermits;
 use hind_disk::usage::{FreeSpaceLimit, Fullest};
+use hind_ha::pair::PairOptions;
 use hind_ha::{Node, Seed};
 use hind_logging::catalogue::security;
 use hind_logins::login_modules;
@@ -26,7 +27,7 @@ use crate::options::{
     AcceptorOptions, BrokerOptions, Directories, Domain, JournalOptions, LoginOptions, Machine,
     Opening, Protocol, Served,
 };
-use crate::pairing;
+use crate::{pairing, passive_ports};
 
 #[doc(hidden)]
 pub use crate::compat::assembly::*;
@@ -96,6 +97,9 @@ pub fn options(
     options.journal = settings.persistence_enabled.then(|| journal(settings));
     let memory = GlobalMaxSize::of(settings);
     options.start_lines = memory.lines();
+    options
+        .start_lines
+        .extend(passive_ports::warnings(settings));
     options.backlog_limit = memory.backlog_limit();
     options.frugal = memory.bytes.is_some_and(|bytes| bytes < LOW_MEMORY_BYTES);
     if let Some(journal) = &mut options.journal {
@@ -170,7 +174,22 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
         base: node,
         cluster: settings.cluster_settings(),
     };
-    Ok(Box::new(Node::clustered(node, seed)))
+    let options = pair_options(settings);
+    Ok(Box::new(
+        Node::clustered(node, seed).with_pair_options(options),
+    ))
+}
+
+/// The further settings of a replicated broker. They depend on whether its own address is available at this moment.
+fn pair_options(settings: &Settings) -> PairOptions {
+    let Some((replication, _)) = pairing::replicated(settings) else {
+        return PairOptions::default();
+    };
+    PairOptions {
+        closes_port: passive_ports::closes_own_port(settings),
+        replacement_delay: settings.replacement_delay,
+        min_in_sync: replication.min_in_sync,
+    }
 }
 
 /// The options of the protocol machines of outgoing connections.
@@ -349,6 +368,7 @@ fn acceptor_options(
             _ => {}
         }
     }
+    options.set_while_passive(passive_ports::while_passive(settings, acceptor));
     if acceptor.protocols.contains(&Word::Amqp)
         && let Ok(amqp) = hind_amqp::Options::parse(parameters(acceptor))
     {

@@ -10,3 +10,4 @@ pub mod global_max_size;
 pub mod network;
 pub mod options;
 pub mod pairing;
+mod passive_ports;

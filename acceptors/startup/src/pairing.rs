@@ -161,21 +161,17 @@ pub fn store(settings: &Settings) -> Option<StoreSettings> {
     })
 }
 
-/// How the broker connects to its peer. The backup dials the primary, whichever is active; of two primaries, the one with the
-/// higher address dials.
+/// How the broker connects to its peer. A backup always dials, and so does the one of two primaries that has the higher
+/// address. Any other broker dials while it is passive.
 pub fn peers(settings: &Settings) -> Option<PeerOptions> {
     let (replication, connection) = replicated(settings)?;
     let dials = match &replication.role {
         ReplicationRole::Backup(_) => Dials::Everybody,
         role if coordination(role).is_some() => Dials::Below(address(&connection.connector)),
-        ReplicationRole::Primary { .. } => Dials::Nobody,
+        ReplicationRole::Primary { .. } => Dials::WhilePassive,
     };
     let (dial, discover) = match &connection.peers {
-        Peers::Static { connectors, .. } => {
-            let mut all = brokers(connectors, &replication.arbiter);
-            all.retain(|address| dials.include(address));
-            (all, None)
-        }
+        Peers::Static { connectors, .. } => (brokers(connectors, &replication.arbiter), None),
         Peers::Discovered(group) => (Vec::new(), Some(group.clone())),
         Peers::Resolved(_) => (Vec::new(), None),
     };
@@ -271,7 +267,7 @@ pub fn reach(settings: &Settings) -> Vec<(String, String)> {
     parameters
 }
 
-fn replicated(settings: &Settings) -> Option<(&Replication, &ClusterConnection)> {
+pub(crate) fn replicated(settings: &Settings) -> Option<(&Replication, &ClusterConnection)> {
     let HaPolicy::Replication(replication) = &settings.ha_policy else {
         return None;
     };

@@ -56,6 +56,9 @@ pub struct WebOptions {
     pub login: LoginOptions,
     /// Where key stores with relative names are looked up.
     pub folder: PathBuf,
+    /// The broker belongs to a pair, whose other broker may have the same web addresses.
+    #[doc(hidden)]
+    pub may_be_passive: bool,
 }
 
 impl WebOptions {
@@ -66,6 +69,7 @@ impl WebOptions {
             site,
             login,
             folder,
+            may_be_passive: false,
         }
     }
 }

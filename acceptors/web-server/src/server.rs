@@ -1,16 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The web server's main task: it opens and closes the bindings, and logs their addresses.
 
+use std::collections::BTreeSet;
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use hind_config::security::bootstrap::web::AppKind;
 use hind_logging::catalogue::web;
+use hind_logging::line::Line;
 use hind_startup::options::WebRequest;
 use hind_web::broker::Pending;
 use hind_web::console::SAMPLE_PERIOD;
 use hind_web::site::Site;
+use hind_web::status::{Monitor, Role};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -23,6 +27,8 @@ use super::{WebOptions, body};
 
 /// How often a binding that has failed is tried again.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
+/// How often the broker's role is checked while a binding depends on it.
+const ROLE_PERIOD: Duration = Duration::from_millis(250);
 
 pub(super) struct Server {
     options: WebOptions,
@@ -30,6 +36,12 @@ pub(super) struct Server {
     control: Arc<Control>,
     /// One place for each binding, empty while it has failed. No places while the server is stopped.
     listeners: Vec<Option<Listener>>,
+    /// The bindings, by index, whose address a broker of a pair has found unavailable. The peer may have the same, so they
+    /// are open only while this broker is active.
+    contended: BTreeSet<usize>,
+    /// The rounds for which such a binding has failed although the broker is active.
+    failed_rounds: u128,
+    broker: Arc<Attached>,
     is_announced: bool,
 }
 
@@ -42,7 +54,7 @@ impl Server {
             ));
         }
         let shared = Shared {
-            site: Site::new(options.site.clone(), broker.clone(), broker),
+            site: Site::new(options.site.clone(), broker.clone(), broker.clone()),
             logins: Arc::clone(&control.logins),
             connections: Arc::default(),
             body_budget: Semaphore::new(body::BUDGET_BYTES),
@@ -59,6 +71,9 @@ impl Server {
             shared: Arc::new(shared),
             control,
             listeners: Vec::new(),
+            contended: BTreeSet::new(),
+            failed_rounds: 0,
+            broker,
             is_announced: false,
         }
     }
@@ -80,6 +95,7 @@ impl Server {
                     self.is_announced = is_due;
                     self.announce();
                 }
+                () = sleep(ROLE_PERIOD), if !self.contended.is_empty() => self.follow_role().await,
                 () = sleep(RETRY_PERIOD), if self.listeners.iter().any(Option::is_none) => drop(self.open()),
             }
         }
@@ -108,12 +124,7 @@ impl Server {
         self.listeners
             .resize_with(self.options.web.bindings.len(), || None);
         let failures = self.open();
-        for failure in &failures {
-            web::BINDING_FAILED.log(format!(
-                "{failure} The broker continues without this binding and keeps trying; free the port, or correct <web> in \
-                 bootstrap.xml."
-            ));
-        }
+        log_failures(&failures);
         if failures.is_empty() {
             Ok(())
         } else {
@@ -121,13 +132,48 @@ impl Server {
         }
     }
 
-    /// Opens the bindings that are not open, and returns the failures.
+    /// Opens the contended bindings on an active broker, and closes them on any other.
+    async fn follow_role(&mut self) {
+        let is_active = self.is_active();
+        for index in self.contended.iter().filter(|_| !is_active) {
+            if let Some(listener) = self.listeners.get_mut(*index).and_then(Option::take) {
+                listener.close().await;
+            }
+        }
+        let failures = self.open();
+        self.failed_rounds = match is_active && !failures.is_empty() {
+            true => self.failed_rounds + 1,
+            false => 0,
+        };
+        // The former active broker has had the time to close its port.
+        if self.failed_rounds == RETRY_PERIOD.as_millis() / ROLE_PERIOD.as_millis() {
+            log_failures(&failures);
+        }
+    }
+
+    fn is_active(&self) -> bool {
+        self.broker.status().role == Role::Active
+    }
+
+    /// Opens the bindings that are not open and are due, and returns the failures.
     fn open(&mut self) -> Vec<String> {
         let (mut has_opened, mut failures) = (false, Vec::new());
+        let waits = self.options.may_be_passive && !self.is_active();
         let places = self.options.web.bindings.iter().zip(&mut self.listeners);
-        for (binding, place) in places.filter(|(_, place)| place.is_none()) {
+        for (index, (binding, place)) in places.enumerate() {
+            if place.is_some() || waits && self.contended.contains(&index) {
+                continue;
+            }
             match Listener::open(binding, &self.options, &self.shared) {
                 Ok(listener) => (*place, has_opened) = (Some(listener), true),
+                Err(error) if waits && is_unavailable(&error) => {
+                    self.contended.insert(index);
+                    Line::server_info(format!(
+                        "Cannot bind the web server to {}:{}: {error}. The broker binds it when it becomes active.",
+                        binding.host, binding.port
+                    ))
+                    .log();
+                }
                 Err(error) => failures.push(format!(
                     "Cannot start the web server at {}:{}: {error}.",
                     binding.host, binding.port
@@ -181,6 +227,20 @@ impl Server {
                 entry.log(format!("{text} {}", urls.join(", ")));
             }
         }
+    }
+}
+
+fn is_unavailable(error: &io::Error) -> bool {
+    use io::ErrorKind::{AddrInUse, AddrNotAvailable};
+    matches!(error.kind(), AddrInUse | AddrNotAvailable)
+}
+
+fn log_failures(failures: &[String]) {
+    for failure in failures {
+        web::BINDING_FAILED.log(format!(
+            "{failure} The broker continues without this binding and keeps trying; free the port, or correct <web> in \
+             bootstrap.xml."
+        ));
     }
 }
 

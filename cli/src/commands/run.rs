@@ -126,7 +126,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     ));
     let web = configuration.web.as_ref();
     let web = web
-        .map(|web| web::start(&instance, web, &options.login))
+        .map(|web| web::start(&instance, web, &options))
         .transpose()?;
     options.web_server = web.as_ref().map(WebServer::control);
     watch_files(&mut options, &instance, configuration, &notes, json, &live);

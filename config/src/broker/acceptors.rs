@@ -123,6 +123,12 @@ impl Acceptor {
         self.text("securityDomain")
     }
 
+    /// Whether `whilePassive` is `closed` or `redirect`; `None` if the parameter is not written, which means `redirect`.
+    #[doc(hidden)]
+    pub fn closes_while_passive(&self) -> Option<bool> {
+        self.text("whilePassive").map(|value| value == "closed")
+    }
+
     fn text(&self, name: &str) -> Option<&str> {
         let last = self.parameters.iter().rfind(|it| it.name == name);
         last.map(|it| it.value.as_str())

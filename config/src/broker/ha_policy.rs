@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<ha-policy>`: this broker's role in a pair, under the current and the deprecated element names.
 
+use std::time::Duration;
+
 use hind_model::ha::NodeId;
 use hind_model::ha::cluster::Cluster;
 use hind_model::ha::policy::{
@@ -47,6 +49,18 @@ pub(crate) fn read(
         _ => None,
     };
     policy.unwrap_or_default()
+}
+
+/// Reads `replacement-delay`, for which the released type [`Replication`] has no field.
+pub(crate) fn replacement_delay(core: &Element, findings: &mut Findings) -> Duration {
+    const DEFAULT: Duration = Duration::from_secs(5);
+    let kind = core
+        .child("ha-policy")
+        .and_then(|it| it.child("replication"));
+    match kind.and_then(|kind| Some((kind, kind.children.first()?))) {
+        Some((kind, role)) => reader(kind, role, findings).millis("replacement-delay", DEFAULT),
+        None => DEFAULT,
+    }
 }
 
 /// Reports that replication needs persistence: without a journal the two brokers would share nothing.

@@ -83,6 +83,9 @@ const RANGES: [(&str, i64, i64); 7] = [
 /// The prefix of a connector's parameters that become headers of an HTTP upgrade.
 const HTTP_HEADER: &str = "nettyHttpHeader.";
 
+/// Hind's own parameter. No file that Artemis starts on depends on a wrong value being ignored, so that is an error.
+const WHILE_PASSIVE: &str = "whilePassive";
+
 const IGNORED: &str = "it is ignored";
 
 /// Checks the parameters of one URI.
@@ -159,6 +162,7 @@ impl Check<'_> {
             Kind::Secret => self.secret(given, written),
             // Java resolves the empty name to the loopback address.
             _ if word.name == "host" && written.is_empty() => "localhost".to_owned(),
+            _ if word.name == WHILE_PASSIVE => written.to_ascii_lowercase(),
             _ => written.to_owned(),
         };
         if let Some(expected) = word
@@ -178,9 +182,9 @@ impl Check<'_> {
         })
     }
 
-    /// Reports a parameter that cannot apply: as an error if it is about security.
+    /// Reports a parameter that cannot apply: as an error if it is about security, or is Hind's own.
     fn reject(&mut self, fault: &ConfigError) {
-        match SECURITY.contains(&fault.element.as_str()) {
+        match SECURITY.contains(&fault.element.as_str()) || fault.element == WHILE_PASSIVE {
             true => self.findings.error(fault.clone()),
             false => self.findings.tolerate(fault, IGNORED),
         }

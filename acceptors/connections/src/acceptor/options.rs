@@ -56,7 +56,7 @@ pub struct AcceptorOptions {
     pub web_socket_text: bool,
     /// `webSocketCompressionSupported`: messages are compressed for clients that ask for it.
     pub web_socket_compression: bool,
-    /// The parameters as written, for the log.
+    /// The parameters as written. Those that have no field are read from here.
     pub params: BTreeMap<String, String>,
 }
 
@@ -90,6 +90,47 @@ impl AcceptorOptions {
     /// The realms that it names.
     pub fn domains(&mut self) -> impl Iterator<Item = &mut Domain> {
         self.login.iter_mut().chain(&mut self.scram)
+    }
+
+    /// What the acceptor does while its broker is passive.
+    #[doc(hidden)]
+    pub fn while_passive(&self) -> WhilePassive {
+        let written = self.params.get(WhilePassive::PARAMETER);
+        let mut others = [WhilePassive::Closed, WhilePassive::Required].into_iter();
+        let found = others.find(|it| written.is_some_and(|word| word == it.word()));
+        found.unwrap_or(WhilePassive::Redirect)
+    }
+
+    /// Sets what the acceptor does while its broker is passive.
+    #[doc(hidden)]
+    pub fn set_while_passive(&mut self, value: WhilePassive) {
+        let name = WhilePassive::PARAMETER.to_owned();
+        self.params.insert(name, value.word().to_owned());
+    }
+}
+
+/// What an acceptor does while its broker is passive.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum WhilePassive {
+    /// It refuses connections, unless the node asks it to listen for other brokers. It relays no client.
+    Closed,
+    /// It listens, and redirects or relays clients. If its address is not available, it behaves as [`Closed`](Self::Closed).
+    Redirect,
+    /// As [`Redirect`](Self::Redirect), but the broker cannot run without it: the active broker takes a refused connection
+    /// for this broker's death. No value of the configuration.
+    Required,
+}
+
+impl WhilePassive {
+    const PARAMETER: &str = "whilePassive";
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Closed => "closed",
+            Self::Redirect => "redirect",
+            Self::Required => "required",
+        }
     }
 }
 

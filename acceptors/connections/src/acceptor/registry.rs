@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! All acceptors of a broker. They open and close together, or one at a time on an operator's request.
 
+mod passive;
+
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::Arc;
@@ -23,6 +25,9 @@ use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
 use crate::connection::SharedContext;
 use crate::login::LoginChecker;
+#[doc(hidden)]
+pub use passive::ActiveAt;
+use passive::Passive;
 
 /// All acceptors of a broker.
 #[derive(Debug)]
@@ -31,6 +36,7 @@ pub struct Acceptors {
     open: Vec<Listener>,
     is_open: bool,
     closing: Closing,
+    passive: Passive,
 }
 
 /// The tokens that end connections when their acceptor closes. They are replaced when it opens.
@@ -53,6 +59,18 @@ struct Listener {
 
 /// Listening sockets without an accept task yet.
 type Bound = Vec<(TcpListener, SocketAddr)>;
+
+/// Why an acceptor cannot listen at one of its hosts.
+struct BindFailure<'a> {
+    host: &'a str,
+    error: io::Error,
+}
+
+impl BindFailure<'_> {
+    fn line(&self, acceptor: &AcceptorOptions) -> Line {
+        lines::not_listening(&acceptor.name, self.host, acceptor.port, &self.error)
+    }
+}
 
 impl Closing {
     /// Tokens for one acceptor, which are also cancelled with these.
@@ -86,6 +104,7 @@ impl Acceptors {
             open: Vec::new(),
             is_open: false,
             closing: Closing::default(),
+            passive: Passive::default(),
         }
     }
 
@@ -131,16 +150,33 @@ impl Acceptors {
         }
     }
 
-    /// Binds all acceptors, which must be closed, and then starts to accept on all. Returns the lines to log.
+    /// Binds all acceptors that do not listen yet, and then starts to accept on them. Returns the lines to log.
     ///
     /// # Errors
-    /// The line to log if one cannot be bound. None is open then.
+    /// The line to log if one cannot be bound. None has been opened then.
     pub fn open(&mut self) -> Result<Vec<Line>, Line> {
         let mut lines = Vec::new();
         let mut bound = Vec::new();
         // An acceptor with a lock coordinator opens when that gets its lock.
         for acceptor in self.all.iter().filter(|it| it.options.lock.is_none()) {
-            bound.push((Arc::clone(acceptor), acceptor.bind(&mut lines)?));
+            if !self.listens(&acceptor.options.name) {
+                let listeners = acceptor.bind(&mut lines);
+                let listeners = listeners.map_err(|it| it.line(&acceptor.options))?;
+                bound.push((Arc::clone(acceptor), listeners));
+            }
+        }
+        self.begin();
+        for (acceptor, listeners) in bound {
+            self.accept(&acceptor, listeners);
+        }
+        lines.extend(self.passive.end());
+        Ok(lines)
+    }
+
+    /// Marks the acceptors as open, unless they are.
+    fn begin(&mut self) {
+        if std::mem::replace(&mut self.is_open, true) {
+            return;
         }
         // A stop by management does not outlast an activation.
         for acceptor in &self.all {
@@ -148,11 +184,10 @@ impl Acceptors {
             acceptor.stopped.store(waits, Ordering::Relaxed);
         }
         self.closing = Closing::default();
-        self.is_open = true;
-        for (acceptor, listeners) in bound {
-            self.accept(&acceptor, listeners);
-        }
-        Ok(lines)
+    }
+
+    fn listens(&self, name: &str) -> bool {
+        self.open.iter().any(|open| open.name == name)
     }
 
     /// Starts a stopped acceptor. Returns the lines to log.
@@ -168,8 +203,9 @@ impl Acceptors {
             // All acceptors are closing.
             return Ok(lines);
         }
-        if !self.open.iter().any(|open| open.name == name) {
-            let bound = acceptor.bind(&mut lines)?;
+        if !self.listens(name) {
+            let bound = acceptor.bind(&mut lines);
+            let bound = bound.map_err(|it| it.line(&acceptor.options))?;
             self.accept(&acceptor, bound);
         } else if acceptor.stopped.load(Ordering::Relaxed) {
             lines.push(lines::acceptor_started(name));
@@ -233,7 +269,7 @@ impl Acceptors {
         }
     }
 
-    /// Whether the acceptors are open.
+    /// Whether the acceptors have been opened, and not closed since. Those of a passive broker need not listen.
     pub fn is_open(&self) -> bool {
         self.is_open
     }
@@ -261,9 +297,10 @@ impl Acceptors {
     pub fn states(&self) -> Vec<status::Acceptor> {
         let with_state = |acceptor: &Arc<Acceptor>| {
             let options = &acceptor.options;
-            let listens = self.open.iter().any(|open| open.name == options.name);
+            let listens = self.listens(&options.name);
             let state = match acceptor.stopped.load(Ordering::Relaxed) {
                 false if listens => AcceptorState::Open,
+                false if self.passive.closes(options) => AcceptorState::Inactive,
                 true if options.lock.is_some() => AcceptorState::Inactive,
                 _ => AcceptorState::Down,
             };
@@ -304,7 +341,7 @@ impl Acceptor {
     }
 
     /// Listens on each of its hosts, unless it has a `closed_reason`. Appends the lines to log.
-    fn bind(&self, lines: &mut Vec<Line>) -> Result<Bound, Line> {
+    fn bind(&self, lines: &mut Vec<Line>) -> Result<Bound, BindFailure<'_>> {
         let options = &self.options;
         if let Some(why) = &options.closed_reason {
             let text = format!("Acceptor {} is not started: {why}", options.name);
@@ -313,8 +350,7 @@ impl Acceptor {
         }
         let mut bound = Vec::new();
         for host in &options.hosts {
-            let listeners = bind(options, host)
-                .map_err(|error| lines::not_listening(&options.name, host, options.port, &error))?;
+            let listeners = bind(options, host).map_err(|error| BindFailure { host, error })?;
             let port = listeners[0].1.port();
             lines.push(lines::listening(host, port, &self.protocol_names()));
             bound.extend(listeners);
@@ -349,6 +385,22 @@ pub fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
         _ if bound.is_empty() => Err(io::Error::other("the host name resolves to no address")),
         _ => Ok(bound),
     }
+}
+
+/// Whether [`bind`] would fail, because the address is in use or not on this host. The test disturbs no other broker: a socket
+/// that does not listen does not keep another from binding.
+#[doc(hidden)]
+pub fn is_unavailable(host: &str, port: u16) -> bool {
+    let try_bind = |address: SocketAddr| {
+        let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+        socket.set_reuse_address(true)?;
+        socket.bind(&address.into())
+    };
+    let bare = host.trim_start_matches('[').trim_end_matches(']');
+    let addresses = (bare, port).to_socket_addrs().into_iter().flatten();
+    let mut results = addresses.map(try_bind).collect::<Vec<_>>();
+    results.retain(|it| !it.as_ref().is_err_and(is_missing_family));
+    results.is_empty() || results.iter().any(Result::is_err)
 }
 
 fn is_missing_family(error: &io::Error) -> bool {

@@ -5,42 +5,48 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_ha::identity::BrokerId;
 use hind_ha::peer::codec::{ANSWER, is_welcome, other_version};
 use hind_logging::catalogue::peers;
+use hind_system::entropy;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
+use super::links::{Introduction, STABLE_AFTER};
+use super::options::Dials;
 use super::{Peers, TIMEOUT};
 use crate::socket::Socket;
 
 /// The first and the longest pause between attempts. It grows while links end at once, as they do with the wrong broker.
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
-pub(super) const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// The longest pause after a broker closed without answering: it belongs to no pair, or is still starting.
+const PAUSE: Duration = Duration::from_millis(100);
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// The longest pause after a broker closed without answering: it belongs to no pair, or is still starting. Also the pause at
+/// a closed port while this broker has its peer.
 const UNANSWERED_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// A link that lasts longer resets the pause.
-const STABLE_AFTER: Duration = Duration::from_secs(1);
+/// How much later a broker dials that does so only while it is passive. The other side's link usually exists by then; a
+/// 0.2.0 backup would make its own in any case, and so replace this one's.
+const PASSIVE_DELAY: Duration = Duration::from_millis(250);
 
-/// Keeps a link to the broker at this address for as long as this one runs.
-pub(super) async fn maintain(peers: Arc<Peers>, address: String) {
+/// Keeps a link to the broker at this address. Cancelling `lost` ends the attempts, but not an open link.
+pub(super) async fn maintain(peers: Arc<Peers>, address: String, lost: CancellationToken) {
     let mut attempts = Attempts::new(peers, address);
-    loop {
-        let pause = attempts.next().await;
-        tokio::time::sleep(pause).await;
+    while lost.run_until_cancelled(attempts.due()).await.is_some() {
+        attempts.next().await;
+        lost.run_until_cancelled(attempts.back_off()).await;
     }
 }
 
 /// The connection attempts at one address.
-pub(super) struct Attempts {
+struct Attempts {
     peers: Arc<Peers>,
     address: String,
     pause: Duration,
+    /// Changes when the back-off is to end.
+    redials: watch::Receiver<()>,
     is_refusal_logged: bool,
-    /// The id and the announced address of the broker that last answered.
-    pub broker: Option<(BrokerId, Arc<str>)>,
-    /// The last attempt has arrived at this broker.
-    pub is_own_address: bool,
+    /// The broker that last answered.
+    broker: Option<Introduction>,
 }
 
 /// The answer to a greeting.
@@ -54,23 +60,70 @@ enum Answer {
 }
 
 impl Attempts {
-    pub fn new(peers: Arc<Peers>, address: String) -> Self {
+    fn new(peers: Arc<Peers>, address: String) -> Self {
         Self {
+            redials: peers.links.redials(),
             peers,
             address,
             pause: PAUSE,
             is_refusal_logged: false,
             broker: None,
-            is_own_address: false,
         }
     }
 
-    /// Connects, and serves the link until it ends. Returns the pause before the next attempt.
-    pub async fn next(&mut self) -> Duration {
+    /// Waits until this broker lacks a link to the one at the address, and it is this broker's turn to dial.
+    async fn due(&mut self) {
+        loop {
+            while self.is_linked() {
+                // The end of a link that did not last is not signalled.
+                let _ = timeout(UNANSWERED_PAUSE_MAX, self.redials.changed()).await;
+                sleep(jittered(PAUSE)).await;
+            }
+            if self.dials_in_any_role() {
+                return;
+            }
+            let mut is_passive = self.peers.is_passive.subscribe();
+            // The sender is part of `peers`.
+            let _ = is_passive.wait_for(|it| *it).await;
+            sleep(PASSIVE_DELAY).await;
+            if *is_passive.borrow() && !self.is_linked() {
+                return;
+            }
+        }
+    }
+
+    /// Whether a link, in either direction, is open to the broker that the address leads to. A second one would replace it.
+    fn is_linked(&self) -> bool {
+        let known = self.broker.as_ref().map(|it| it.broker);
+        let links = &self.peers.links;
+        links.any(|it| Some(it.broker) == known || *it.address == *self.address)
+    }
+
+    fn dials_in_any_role(&self) -> bool {
+        // Of two competing primaries one dials, as their announced addresses decide.
+        let address = self
+            .broker
+            .as_ref()
+            .map_or(&*self.address, |it| &it.address);
+        let dials = self.peers.options.as_ref().map(|options| &options.dials);
+        dials.is_some_and(|dials| *dials == Dials::Nobody || dials.include(address))
+    }
+
+    /// Pauses after an attempt. The pause is cut short when a lasting link ends, or this broker frees its own address.
+    async fn back_off(&mut self) {
+        let redial = timeout(jittered(self.pause), self.redials.changed()).await;
+        if redial.is_ok() {
+            self.pause = PAUSE;
+            sleep(jittered(PAUSE)).await;
+        }
+    }
+
+    /// Connects, serves the link until it ends, and sets the pause before the next attempt.
+    async fn next(&mut self) {
         let (peers, address) = (&self.peers, &self.address);
         // The lookup is not part of the time limit. The resolver logs a failure, and the connection then fails too.
         let _ = peers.dialer.resolver().resolve(address).await;
-        match tokio::time::timeout(TIMEOUT, connect(peers, address)).await {
+        match timeout(TIMEOUT, connect(peers, address)).await {
             Ok(Some(Answer::Welcome(socket))) => {
                 self.is_refusal_logged = false;
                 let began = Instant::now();
@@ -92,18 +145,29 @@ impl Attempts {
                     ));
                 }
             }
-            Ok(Some(Answer::Own)) => (self.pause, self.is_own_address) = (PAUSE_MAX, true),
-            Ok(None) | Err(_) => {}
+            // Another broker may have the address later, if the two share it.
+            Ok(Some(Answer::Own)) => self.pause = PAUSE_MAX,
+            // The port of a standby may stay closed for good.
+            Ok(None) | Err(_) if peers.links.any(Introduction::is_paired) => {
+                self.pause = UNANSWERED_PAUSE_MAX;
+            }
+            Ok(None) | Err(_) => self.pause = PAUSE,
         }
-        self.pause
     }
+}
+
+/// Between half of `pause` and all of it. Two brokers that have dialled each other at once may each close another of the two
+/// links, and must not meet in that way again.
+fn jittered(pause: Duration) -> Duration {
+    let [random] = entropy::bytes().unwrap_or_default();
+    pause * (256 + u32::from(random)) / 512
 }
 
 /// Connects and sends the greeting.
 async fn connect(peers: &Peers, address: &str) -> Option<Answer> {
     let greeting = &peers.options.as_ref()?.greeting;
     let mut socket = peers.dialer.connect(address).await.ok()?;
-    let pending = peers.resolved.greets(socket.tcp().local_addr().ok()?);
+    let pending = peers.links.greets(socket.tcp().local_addr().ok()?);
     socket.write_all(&greeting.encode()).await.ok()?;
     socket.flush().await.ok()?;
     let mut answer = [0; ANSWER];

@@ -5,6 +5,7 @@ pub mod cluster;
 mod dial;
 pub mod discovery;
 mod link;
+mod links;
 mod network_check;
 pub mod options;
 mod probe;
@@ -18,21 +19,22 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_config::broker::network_check::NetworkCheck;
-use hind_ha::identity::BrokerId;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
-use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent};
+use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRole};
 use hind_logging::catalogue::peers;
 use hind_logging::quota::Quota;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::{Notify, mpsc};
+use tokio::sync::{Notify, mpsc, watch};
+use tokio_util::sync::CancellationToken;
 
 use crate::connector::dialer::Dialer;
-use crate::peer::options::PeerOptions;
+use crate::peer::options::{Dials, PeerOptions};
 use crate::runtime::peer_queue::{Check, PeerQueue};
 use crate::runtime::turn::Turn;
 use crate::socket::Socket;
+use links::{Introduction, Links};
 use probe::Prober;
 use resolved::Resolved;
 
@@ -57,6 +59,9 @@ pub struct Peers {
     #[doc(hidden)]
     pub broadcasts: discovery::Broadcasts,
     resolved: Resolved,
+    links: Links,
+    /// The broker has recovered its journal, and serves no clients.
+    is_passive: watch::Sender<bool>,
     turn: OnceLock<Weak<Turn>>,
     /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
@@ -101,9 +106,37 @@ impl Peers {
         let _ = self.turn.set(Arc::downgrade(turn));
         tokio::spawn(Arc::clone(self).run_checks(self.queue.checks()));
         for address in self.options.iter().flat_map(|options| &options.dial) {
-            tokio::spawn(dial::maintain(Arc::clone(self), address.clone()));
+            self.dial(address, CancellationToken::new());
         }
         self.discover();
+    }
+
+    /// Keeps a link to the broker at this address, until `lost` is cancelled.
+    fn dial(self: &Arc<Self>, address: &str, lost: CancellationToken) {
+        tokio::spawn(dial::maintain(Arc::clone(self), address.to_owned(), lost));
+    }
+
+    /// Whether the broker connects to those that it discovers.
+    fn dials_discovered(&self) -> bool {
+        let options = self.options.as_ref();
+        options.is_some_and(|options| options.dials != Dials::Nobody)
+    }
+
+    /// The broker has become passive, or serves clients.
+    #[doc(hidden)]
+    pub fn set_passive(&self, is_passive: bool) {
+        self.is_passive.send_replace(is_passive);
+    }
+
+    /// Ends the back-off at every address: one may lead to another broker now.
+    pub(crate) fn redial(&self) {
+        self.links.redial();
+    }
+
+    /// Whether a link is open to a broker on this host that announces `address`.
+    #[doc(hidden)]
+    pub fn has_local_link_to(&self, address: &str) -> bool {
+        self.links.any(|it| it.is_local && *it.address == *address)
     }
 
     /// Starts the broadcasts, and the discovery of peers.
@@ -118,13 +151,13 @@ impl Peers {
         }
         if let Some(group) = &options.discover {
             let peers = Arc::clone(self);
-            let found = move |name: &str, address| peers.found(name, address);
+            let found = move |name: &str, address: String| peers.found(name, &address);
             tokio::spawn(discovery::listen(group.clone(), me, found));
         }
     }
 
     /// Handles an announcement from the discovery group.
-    fn found(self: &Arc<Self>, name: &str, address: String) {
+    fn found(self: &Arc<Self>, name: &str, address: &str) {
         /// Bounds the memory and connections that a flood of announcements can cause.
         const FOUND_MAX: usize = 64;
         let mut recent_names = self.recent_names.lock();
@@ -135,13 +168,12 @@ impl Peers {
             self.newcomer.notify_one();
         }
         drop(recent_names);
-        let dials = self.options.as_ref().map(|options| &options.dials);
-        if !dials.is_some_and(|dials| dials.include(&address)) {
+        if !self.dials_discovered() {
             return;
         }
         let mut found = self.found.lock();
-        if found.len() < FOUND_MAX && found.insert(address.clone()) {
-            tokio::spawn(dial::maintain(Arc::clone(self), address));
+        if found.len() < FOUND_MAX && found.insert(address.to_owned()) {
+            self.dial(address, CancellationToken::new());
         }
     }
 
@@ -158,8 +190,9 @@ impl Peers {
 
     /// Resolves, while the link is up, the addresses that a failover will need.
     fn prepare_for_loss(&self, link: LinkId, hello: &Hello) {
-        self.resolved.introduced(link, hello);
-        self.prober.announced(link, &hello.address);
+        self.links.introduced(link, hello);
+        self.prober
+            .announced(link, &hello.address, hello.role == PeerRole::Active);
         for voter in &hello.electorate.seats {
             self.dialer.resolver().prefetch(voter);
         }
@@ -189,7 +222,7 @@ impl Peers {
             return;
         };
         let remote = socket.tcp().peer_addr();
-        if remote.is_ok_and(|remote| self.resolved.claim_own(remote)) {
+        if remote.is_ok_and(|remote| self.links.claim_own(remote)) {
             return;
         }
         let welcome = options.greeting == greeting;
@@ -218,15 +251,12 @@ impl Peers {
         }
     }
 
-    /// Runs an authenticated link until it ends. Returns the id and the address of the other broker, if it has sent them.
-    async fn serve(
-        self: Arc<Self>,
-        socket: Socket,
-        read: BytesMut,
-    ) -> Option<(BrokerId, Arc<str>)> {
+    /// Runs an authenticated link until it ends. Returns the other broker, if it has introduced itself.
+    async fn serve(self: Arc<Self>, socket: Socket, read: BytesMut) -> Option<Introduction> {
         let id = LinkId(self.next.fetch_add(1, Ordering::Relaxed) + 1);
         let queue = self.queue.open(id);
-        if let Ok(remote) = socket.tcp().peer_addr() {
+        if let (Ok(local), Ok(remote)) = (socket.tcp().local_addr(), socket.tcp().peer_addr()) {
+            self.links.opened(id, local, remote);
             self.prober.opened(id, remote);
         }
         self.notify(id, PeerEvent::Opened);
@@ -246,7 +276,7 @@ impl Peers {
             }
             self.notify(id, PeerEvent::Lost(loss));
         }
-        self.resolved.closed(id)
+        self.links.closed(id)
     }
 
     fn notify(&self, link: LinkId, event: PeerEvent) {

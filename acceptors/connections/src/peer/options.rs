@@ -13,28 +13,32 @@ pub struct PeerOptions {
     pub dial: Vec<String>,
     /// The broadcast groups in which this broker announces itself.
     pub announce: Vec<BroadcastGroup>,
-    /// Which discovered brokers this one connects to.
+    /// Which brokers this one connects to, and when.
     pub dials: Dials,
     /// The discovery group in which other brokers announce themselves.
     pub discover: Option<DiscoveryGroup>,
 }
 
-/// Which discovered brokers a broker connects to. A pair needs only one link, so one side connects.
+/// Which brokers a broker connects to. Two brokers need only one link, so one side connects whatever its role. The other
+/// connects only while it is passive, because its port may be closed then.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Dials {
-    /// None: the others connect to this broker.
+    /// No discovered ones: they connect to this broker.
     Nobody,
     /// All of them.
     Everybody,
-    /// Those whose address sorts below this one, which is the broker's own.
+    /// Those whose address sorts below this one, which is the broker's own; the others while this broker is passive.
     Below(String),
+    /// All of them, while this broker is passive.
+    #[doc(hidden)]
+    WhilePassive,
 }
 
 impl Dials {
-    /// Whether to connect to the broker at `address`.
+    /// Whether to connect to the broker at `address`, whatever the role of this one.
     pub fn include(&self, address: &str) -> bool {
         match self {
-            Self::Nobody => false,
+            Self::Nobody | Self::WhilePassive => false,
             Self::Everybody => true,
             Self::Below(own) => address < own.as_str(),
         }

@@ -37,7 +37,12 @@ struct Link {
     /// The other end of the link's connection.
     remote: SocketAddr,
     is_open: bool,
-    is_announced: bool,
+    /// Whether the peer was active at its last `Hello`; `None` before the first.
+    is_active: Option<bool>,
+    /// The peer may refuse connections while it is passive.
+    closes_port: bool,
+    /// The number of the latest search for the listener. An earlier one ends.
+    search: u32,
     listener: Option<SocketAddr>,
 }
 
@@ -54,7 +59,9 @@ impl Prober {
         let link = Link {
             remote: SocketAddr::new(remote.ip().to_canonical(), remote.port()),
             is_open: true,
-            is_announced: false,
+            is_active: None,
+            closes_port: false,
+            search: 0,
             listener: None,
         };
         self.links.lock().insert(id, link);
@@ -72,13 +79,18 @@ impl Prober {
         }
     }
 
-    /// Starts to look for the listener behind the address that the peer has announced. Must be called inside a runtime.
-    pub fn announced(self: &Arc<Self>, id: LinkId, address: &Arc<str>) {
-        if let Some(link) = self.links.lock().get_mut(&id)
-            && !std::mem::replace(&mut link.is_announced, true)
-        {
-            let (prober, address) = (Arc::clone(self), Arc::clone(address));
-            tokio::spawn(async move { prober.locate(id, &address).await });
+    /// Starts to look for the listener behind the address that the peer has announced, at its first `Hello` and again when it
+    /// becomes active: its port may have been closed until then. Must be called inside a runtime.
+    pub fn announced(self: &Arc<Self>, id: LinkId, address: &Arc<str>, is_active: bool) {
+        let mut links = self.links.lock();
+        let Some(link) = links.get_mut(&id).filter(|it| it.listener.is_none()) else {
+            return;
+        };
+        let was_active = link.is_active.replace(is_active);
+        if was_active.is_none_or(|was_active| is_active && !was_active) {
+            link.search += 1;
+            let (prober, address, search) = (Arc::clone(self), Arc::clone(address), link.search);
+            tokio::spawn(async move { prober.locate(id, &address, search).await });
         }
     }
 
@@ -112,9 +124,9 @@ impl Prober {
         is_refused
     }
 
-    async fn locate(&self, id: LinkId, address: &str) {
+    async fn locate(&self, id: LinkId, address: &str, search: u32) {
         let mut pause = RETRY;
-        while let Some(remote) = self.remote_while_open(id) {
+        while let Some(remote) = self.remote_while_sought(id, search) {
             let error = match self.find_listener(remote, address).await {
                 Ok(listener) => {
                     if let Some(link) = self.links.lock().get_mut(&id).filter(|it| it.is_open) {
@@ -136,18 +148,26 @@ impl Prober {
         }
     }
 
-    fn remote_while_open(&self, id: LinkId) -> Option<SocketAddr> {
+    fn remote_while_sought(&self, id: LinkId, search: u32) -> Option<SocketAddr> {
         let links = self.links.lock();
-        links.get(&id).filter(|it| it.is_open).map(|it| it.remote)
+        let link = links.get(&id)?;
+        let may_be_closed = link.closes_port && link.is_active != Some(true);
+        (link.is_open && link.search == search && !may_be_closed).then_some(link.remote)
     }
 
     async fn find_listener(&self, remote: SocketAddr, address: &str) -> io::Result<SocketAddr> {
         match self.resolver.resolve(address).await?[..] {
             [only] if only.ip() == remote.ip() => Ok(only),
             ref all if all.contains(&remote) => Ok(remote),
-            _ => timeout(TIMEOUT, self.resolver.connect(address))
-                .await??
-                .peer_addr(),
+            _ => {
+                let found = timeout(TIMEOUT, self.resolver.connect(address)).await??;
+                let found = found.peer_addr()?;
+                // This may be the broker's own port, which refuses connections whenever it is closed.
+                match found.ip().to_canonical().is_loopback() && !remote.ip().is_loopback() {
+                    true => Err(io::Error::other("it leads to this host")),
+                    false => Ok(found),
+                }
+            }
         }
     }
 }
@@ -184,7 +204,7 @@ mod tests {
     #[tokio::test]
     async fn only_the_address_at_which_the_peer_listened_proves_its_death() {
         let (listener, prober, address) = peer(11, &[11, 12, 13]).await;
-        prober.locate(LINK, &address).await;
+        prober.locate(LINK, &address, 0).await;
         prober.closed(LINK);
         assert!(!prober.is_refused(LINK, &address).await);
         drop(listener);

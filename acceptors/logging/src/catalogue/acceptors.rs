@@ -7,7 +7,8 @@ subject! {
     STARTED = AMQ221020, Info,
         meaning: "An acceptor listens at this address for these protocols.";
     START_FAILED = AMQ224104, Error,
-        meaning: "An acceptor cannot listen at its address. If that happens while the broker starts, the broker stops.",
+        meaning: "An acceptor cannot listen at its address. If that happens while the broker starts, the broker stops. \
+            A broker of a pair needs the address only when it becomes active, and then retries for 10 s.",
         action: "Stop the process that uses the port, or correct the acceptor's host and port.";
     CONNECTION_FAILED = AMQ222067, Warn,
         meaning: "A client was refused or violated its protocol, and its connection was closed.",

@@ -84,4 +84,8 @@ subject! {
         meaning: "Neither the arbiter nor the passive broker renewed the active broker's lease. Client traffic is \
             suspended until one does.",
         action: "Check the connections to the arbiter and the peer.";
+    PORT_STAYS_OPEN = HIND5020, Warn,
+        meaning: "The acceptor that the peer connects to has `whilePassive=closed`, but listens: under `safe-standby` the \
+            active broker takes a closed port for a dead peer.",
+        action: "Give the cluster connection's connector an acceptor of its own, with `whilePassive=redirect`.";
 }

@@ -5,6 +5,7 @@ use crate::failure::Failure;
 use crate::instance::Instance;
 use hind_acceptors::auth::login::{Applicant, Authenticator, LoginOptions, Rejected};
 use hind_acceptors::http::{WebOptions, WebServer};
+use hind_acceptors::options::BrokerOptions;
 use hind_instance::options::all_modules;
 use hind_instance::web::WebConfiguration;
 use hind_model::security::user::Identity;
@@ -19,11 +20,11 @@ impl Authenticator for Closed {
     }
 }
 
-/// `clients` supplies the size and lifetime of the login cache.
+/// `broker` supplies the size and lifetime of the login cache.
 pub fn start(
     instance: &Instance,
     web: &WebConfiguration,
-    clients: &LoginOptions,
+    broker: &BrokerOptions,
 ) -> Result<WebServer, Failure> {
     let authenticator = match &web.realms {
         Some(realms) => all_modules(instance, realms)?,
@@ -31,14 +32,15 @@ pub fn start(
     };
     let login = LoginOptions {
         authenticator,
-        ..clients.clone()
+        ..broker.login.clone()
     };
-    let options = WebOptions::new(
+    let mut options = WebOptions::new(
         web.web.clone(),
         web.site.clone(),
         login,
         instance.etc.clone(),
     );
+    options.may_be_passive = broker.peers.is_some() || broker.store.is_some();
     WebServer::start(options)
         .map_err(|error| Failure::new(format!("Cannot start the web server's thread: {error}")))
 }
