@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the passive broker of a pair does with a new Core client under TLS. protocols/jms has the real clients."""
+"""What the passive broker of a pair does with a new Core client, and how a relay ends. protocols/jms has the real clients."""
 
 import re
+import signal
 import socket
 import ssl
 import struct
@@ -17,6 +18,9 @@ SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "sampl
 SERVER = SAMPLES / "server-certificate.pem"
 TLS = f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};keyStorePassword=store-secret"
 SUBSCRIBE_TOPOLOGY, TOPOLOGY, DISCONNECT = 113, 122, 124
+DISCONNECT_V3 = -19
+# The first version of Core that has redirects.
+FOLLOWS_REDIRECTS = 131
 CERTIFICATE_LOGIN = "certificates { org.apache.activemq.artemis.spi.core.security.jaas.ExternalCertificateLoginModule required; };\n"
 
 
@@ -25,25 +29,36 @@ def with_tls(xml):
     return xml.replace("protocols=CORE", f"{TLS};protocols=CORE", 1)
 
 
-def answers(port):
+def read_packet(reader):
+    length, kind, _ = FRAME_HEAD.unpack(reader.read(FRAME_HEAD.size))
+    return kind, reader.read(length + 4 - FRAME_HEAD.size)
+
+
+def create_session(link, reader, version=VERSION):
     """The packets that a client gets which waits for the topology and then creates a session."""
+    def write(kind, channel, body):
+        link.sendall(FRAME_HEAD.pack(FRAME_HEAD.size - 4 + len(body), kind, channel) + body)
+
+    link.sendall(b"ARTEMIS")
+    write(SUBSCRIBE_TOPOLOGY, 0, struct.pack(">?i", False, version))
+    kinds = []
+    while not {CREATE_SESSION_RESPONSE, DISCONNECT} & set(kinds):
+        kinds.append(read_packet(reader)[0])
+        if len(kinds) == 1:
+            login = (b"\1" + short_string("a")) * 2
+            options = struct.pack(">i???i??", 102400, False, True, True, -1, False, False)
+            write(CREATE_SESSION, 1, short_string("s") + struct.pack(">qi", CHANNEL, version) + login + options)
+    return kinds
+
+
+def answers(port):
     context = ssl.create_default_context(cafile=SERVER)
     with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 30), server_hostname="localhost") as link, link.makefile("rb") as reader:
-        def write(kind, channel, body):
-            link.sendall(FRAME_HEAD.pack(FRAME_HEAD.size - 4 + len(body), kind, channel) + body)
+        return create_session(link, reader)
 
-        link.sendall(b"ARTEMIS")
-        write(SUBSCRIBE_TOPOLOGY, 0, struct.pack(">?i", False, VERSION))
-        kinds = []
-        while not {CREATE_SESSION_RESPONSE, DISCONNECT} & set(kinds):
-            length, kind, _ = FRAME_HEAD.unpack(reader.read(FRAME_HEAD.size))
-            reader.read(length + 4 - FRAME_HEAD.size)
-            kinds.append(kind)
-            if len(kinds) == 1:
-                login = (b"\1" + short_string("a")) * 2
-                options = struct.pack(">i???i??", 102400, False, True, True, -1, False, False)
-                write(CREATE_SESSION, 1, short_string("s") + struct.pack(">qi", CHANNEL, VERSION) + login + options)
-        return kinds
+
+def relaying(xml):
+    return xml.replace("whilePassive=closed", "whilePassive=redirect")
 
 
 def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
@@ -68,3 +83,20 @@ def test_a_tls_acceptor_beside_a_plain_connector_fails_the_handshake_while_passi
             answers(pair.backup.port("amqp"))
         pair.fail_over(kill=False)
         assert answers(pair.backup.port("amqp"))[-1] == CREATE_SESSION_RESPONSE
+
+
+@pytest.mark.parametrize("cause", ["the passive broker stops", "the active broker is silent"])
+def test_a_relay_that_ends_redirects_its_client_to_the_active_broker(hind, cause):
+    with ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, relaying)
+        link = stack.enter_context(socket.create_connection(("127.0.0.1", pair.backup.port("core")), 30))
+        reader = stack.enter_context(link.makefile("rb"))
+        assert create_session(link, reader, FOLLOWS_REDIRECTS)[-1] == CREATE_SESSION_RESPONSE
+        if cause == "the passive broker stops":
+            pair.backup.process.terminate()
+        else:
+            pair.primary.process.send_signal(signal.SIGSTOP)
+        while (packet := read_packet(reader))[0] != DISCONNECT_V3:
+            pass
+        assert str(pair.primary.port("core")).encode("utf-16-be") in packet[1]
+        assert reader.read() == b""

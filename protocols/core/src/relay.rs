@@ -15,6 +15,7 @@ use crate::codec::hornetq::LAST_OF_HORNETQ_CLASSES;
 use crate::codec::packet::topology::SubscribeTopology;
 use crate::codec::{Dialect, Form, Frame, Kind, Malformed, Packet, Parameter, Version, channel};
 use crate::connection::GUEST_FRAME_MAX;
+use crate::failover::disconnect_packet;
 use crate::reattach::next_kind;
 
 /// Bytes within which a client must have sent its [`FirstRequest`].
@@ -207,6 +208,20 @@ impl RelayHandshake {
         Ok(())
     }
 
+    /// The frame that makes the client reconnect to the active broker directly. It is empty for a client that cannot follow a
+    /// redirect, which fails over when its connection closes.
+    #[doc(hidden)]
+    pub fn redirect(&self) -> BytesMut {
+        let mut bytes = BytesMut::new();
+        if let Some(version) = self.version.filter(|it| it.disconnect_form() >= 3) {
+            let active = &self.active;
+            let target = Some(&active.address);
+            let packet = disconnect_packet(&active.node_id, target, &active.reach, version);
+            packet.encode(channel::CONTROL, version, &mut bytes);
+        }
+        bytes
+    }
+
     fn announce_failover_target(&mut self) {
         let (Some(version), Some(own)) = (self.version, &self.active.backup) else {
             return;
@@ -229,6 +244,44 @@ impl RelayHandshake {
             };
             let packet = cluster::member(&member, None, false, &self.active.reach, version);
             packet.encode(channel::CONTROL, version, &mut self.to_client);
+        }
+    }
+}
+
+/// Follows the frames of a copied stream without keeping them, so that a frame can be inserted between two.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct FrameBoundary {
+    /// The bytes of the next length field that have passed, and their number.
+    length: (u32, usize),
+    /// The bytes that the current frame lacks after its length field.
+    rest: usize,
+}
+
+impl FrameBoundary {
+    const LENGTH_BYTES: usize = 4;
+
+    /// These bytes are the next ones of the stream.
+    pub fn pass(&mut self, mut bytes: &[u8]) {
+        loop {
+            let skipped = self.rest.min(bytes.len());
+            self.rest -= skipped;
+            let Some((byte, after)) = bytes[skipped..].split_first() else {
+                return;
+            };
+            bytes = after;
+            self.length = (self.length.0 << 8 | u32::from(*byte), self.length.1 + 1);
+            if self.length.1 == Self::LENGTH_BYTES {
+                self.rest = std::mem::take(&mut self.length).0 as usize;
+            }
+        }
+    }
+
+    /// How many more bytes certainly belong to the current frame; 0 between two frames.
+    pub fn missing(&self) -> usize {
+        match self.length.1 {
+            0 => self.rest,
+            passed => Self::LENGTH_BYTES - passed,
         }
     }
 }

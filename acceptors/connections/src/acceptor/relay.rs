@@ -7,21 +7,21 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{BufMut, BytesMut};
 use hind_core::codec::{Dialect, Frame};
-use hind_core::relay::{ActiveBroker, FirstRequest, RelayHandshake};
+use hind_core::relay::{ActiveBroker, FirstRequest, FrameBoundary, RelayHandshake};
 use hind_logging::line::Line;
 use hind_model::time::Instant;
 use hind_model::topology::{Topology, host_and_port};
 use parking_lot::Mutex;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::time::timeout;
+use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::Acceptor;
 use super::descriptors::ClientPermit;
-use crate::acceptor::options::AcceptorOptions;
+use crate::acceptor::options::{AcceptorOptions, WhilePassive};
 use crate::connection::Protocol;
 use crate::socket::Socket;
 
@@ -33,6 +33,15 @@ const FIRST_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the result of a probe is reused.
 const PROBE_VALIDITY: Duration = Duration::from_millis(500);
+/// How long the active broker may be silent before it is probed, and how long it then has to answer. Together they are the
+/// time after which the replication link counts as lost.
+const SILENCE: Duration = Duration::from_secs(1);
+/// How long a client of a lost active broker waits for this broker to take over, if it may.
+const TAKEOVER_WAIT: Duration = Duration::from_millis(1_500);
+/// How long a relay that ends may take to complete the current frame and to redirect its client.
+const REDIRECT_TIMEOUT: Duration = Duration::from_millis(500);
+/// The size of each of a relay's two buffers, in bytes.
+const BUFFER: usize = 8 << 10;
 /// The longest answer to a probe, in bytes.
 const ANSWER_MAX: usize = 64 << 10;
 
@@ -123,6 +132,10 @@ impl Acceptor {
         topology: &Topology,
         closing: &CancellationToken,
     ) -> bool {
+        if self.options.while_passive() == WhilePassive::Closed {
+            // It listens only for other brokers, and no client must come to depend on this one.
+            return false;
+        }
         let connecting = async {
             let request = timeout(FIRST_REQUEST_TIMEOUT, first_request(client, read)).await;
             match self.needs_relay(request.ok()??, peer.ip(), topology) {
@@ -141,12 +154,21 @@ impl Acceptor {
         });
         let sequence = (self.context.connection_id().0 << 2) % 1024;
         let event = i64::try_from(self.context.clock.now().wall << 10 | sequence).unwrap_or(0);
-        let handshake = RelayHandshake::new(upstream.active, event);
-        tokio::select! {
+        let mut handshake = RelayHandshake::new(upstream.active, event);
+        let (active, mut downward) = (&mut upstream.socket, None);
+        let mut serves = self.context.serves.subscribe();
+        let redirects = tokio::select! {
             // An error means that one side is gone; the other learns it from the closed connection.
-            _ = forward(handshake, std::mem::take(read), client, &mut upstream.socket) => {}
-            () = self.until_active_is_lost(topology) => {}
-            () = closing.cancelled() => {}
+            _ = forward(&mut handshake, std::mem::take(read), client, active, &mut downward) => false,
+            // The client reconnects to this broker first.
+            _ = serves.wait_for(|serves| *serves) => false,
+            () = self.until_active_is_lost(topology) => true,
+            () = closing.cancelled() => true,
+        };
+        if let Some(downward) = downward.filter(|_| redirects) {
+            let ending = downward.end_with(handshake.redirect(), active, client);
+            // A client that misses the redirect fails over by itself.
+            let _ = timeout(REDIRECT_TIMEOUT, ending).await;
         }
         true
     }
@@ -243,29 +265,88 @@ impl Acceptor {
         Some(active)
     }
 
-    /// Ends when this broker serves, or when the peer answers neither heartbeats nor a probe. A client would notice a
+    /// Ends when the peer answers neither heartbeats nor a probe, and this broker does not take over. A client would notice a
     /// silent relay only after its connection TTL.
     async fn until_active_is_lost(&self, topology: &Topology) {
-        const PERIOD: Duration = Duration::from_secs(1);
-        let watching = async {
-            loop {
-                tokio::time::sleep(PERIOD).await;
-                let (now, confirmed) = (
-                    self.context.clock.monotonic(),
-                    self.context.turn.served_elsewhere(),
-                );
-                let is_confirmed =
-                    confirmed.is_some_and(|confirmed| now <= confirmed.after(2 * PERIOD));
-                if !is_confirmed && Box::pin(self.active_broker(topology)).await.is_none() {
-                    return;
-                }
+        /// The interval at which the state of this broker is polled after the loss.
+        const POLL_INTERVAL: Duration = Duration::from_millis(50);
+        let (clock, turn) = (&self.context.clock, &self.context.turn);
+        let mut answered = clock.monotonic();
+        loop {
+            sleep_until(clock.at(answered.after(SILENCE))).await;
+            if let Some(confirmed) = turn.served_elsewhere().filter(|it| *it > answered) {
+                answered = confirmed;
+                continue;
             }
-        };
-        let mut serves = self.context.serves.subscribe();
-        tokio::select! {
-            () = watching => {}
-            _ = serves.wait_for(|serves| *serves) => {}
+            match timeout(SILENCE, Box::pin(self.active_broker(topology))).await {
+                Ok(Some(_)) => answered = clock.monotonic(),
+                _ => match turn.served_elsewhere().filter(|it| *it > answered) {
+                    Some(confirmed) => answered = confirmed,
+                    None => break,
+                },
+            }
         }
+        // Sent to a dead host, the client would wait for its connection time-out.
+        let until = clock.monotonic().after(TAKEOVER_WAIT);
+        while turn.may_serve_soon() && clock.monotonic() < until {
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// The bytes from the active broker to the client, once they are copied. A cancelled copy loses none.
+#[derive(Debug)]
+struct Downward {
+    unsent: BytesMut,
+    /// Has passed all that was read, `unsent` included.
+    boundary: FrameBoundary,
+}
+
+impl Downward {
+    /// `unsent` begins with a frame.
+    fn new(unsent: BytesMut) -> Self {
+        let mut boundary = FrameBoundary::default();
+        boundary.pass(&unsent);
+        Self { unsent, boundary }
+    }
+
+    /// Copies until the active broker closes, or until `limit`, which gives the most bytes to read next, is 0.
+    async fn copy(
+        &mut self,
+        active: &mut (impl AsyncRead + Unpin),
+        client: &mut (impl AsyncWrite + Unpin),
+        limit: impl Fn(&FrameBoundary) -> usize,
+    ) -> io::Result<()> {
+        loop {
+            client.write_all_buf(&mut self.unsent).await?;
+            client.flush().await?;
+            self.unsent.reserve(BUFFER);
+            let mut limited = (&mut self.unsent).limit(limit(&self.boundary));
+            // With a limit of 0, nothing is read.
+            if active.read_buf(&mut limited).await? == 0 {
+                return Ok(());
+            }
+            self.boundary.pass(&self.unsent);
+        }
+    }
+
+    /// Completes the current frame, sends `last` after it, and waits until the client has closed. Closing with unread input
+    /// would reset the connection.
+    async fn end_with(
+        mut self,
+        mut last: BytesMut,
+        active: &mut Socket,
+        client: &mut Socket,
+    ) -> io::Result<()> {
+        self.copy(active, client, FrameBoundary::missing).await?;
+        // The active broker ends the old sessions before the client creates them again.
+        let _ = active.shutdown().await;
+        if self.boundary.missing() > 0 || last.is_empty() {
+            return Ok(());
+        }
+        send(client, &mut last).await?;
+        let unread = tokio::io::copy(client, &mut tokio::io::sink()).await;
+        unread.map(drop)
     }
 }
 
@@ -292,12 +373,13 @@ async fn probe(mut socket: Socket, dialect: Dialect, node_id: &str) -> Option<Ac
     }
 }
 
-/// Copies both directions until one side closes.
+/// Copies both directions until one side closes. `downward` is set once the handshake is over.
 async fn forward(
-    mut handshake: RelayHandshake,
+    handshake: &mut RelayHandshake,
     mut from_client: BytesMut,
     client: &mut Socket,
     active: &mut Socket,
+    downward: &mut Option<Downward>,
 ) -> io::Result<()> {
     let mut from_active = BytesMut::new();
     loop {
@@ -323,7 +405,7 @@ async fn forward(
     }
     // The buffers are fixed from here on, and the active broker applies its own login budget.
     client.exempt();
-    send(client, &mut from_active).await?;
+    let downward = downward.insert(Downward::new(from_active));
     send(active, &mut from_client).await?;
     let (mut client_in, mut client_out) = tokio::io::split(client);
     let (mut active_in, mut active_out) = tokio::io::split(active);
@@ -335,7 +417,7 @@ async fn forward(
     };
     tokio::select! {
         never = upward => never,
-        copied = tokio::io::copy(&mut active_in, &mut client_out) => copied.map(drop),
+        copied = downward.copy(&mut active_in, &mut client_out, |_| BUFFER) => copied,
     }
 }
 
@@ -377,6 +459,21 @@ mod tests {
             let now = Instant::from_nanos(second * 1_000_000_000);
             let host = IpAddr::from([10, 0, 0, host]);
             assert_eq!(redirected.visit(host, now), is_stuck, "{host}, {second}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_copy_that_is_cut_anywhere_ends_after_the_frame_that_it_was_in() {
+        let frame = |length: u8| [vec![0, 0, 0, length], vec![7; length.into()]].concat();
+        let stream = [frame(9), frame(20), frame(9)].concat();
+        for cut in 0..=stream.len() {
+            let mut downward = Downward::new(stream[..cut].into());
+            let (mut active, mut client) = (&stream[cut..], Vec::new());
+            let copied = downward.copy(&mut active, &mut client, FrameBoundary::missing);
+            copied.await.expect("copied");
+            let end = [0, 13, 37, 50].into_iter().find(|end| *end >= cut);
+            assert_eq!(client, stream[..end.expect("an end")], "{cut}");
+            assert_eq!(downward.boundary.missing(), 0, "{cut}");
         }
     }
 
