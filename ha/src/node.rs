@@ -477,7 +477,12 @@ impl Node {
         let asked = self.storage.asked().collect();
         self.ask_disk(asked, effects);
         if self.replication.is_some() {
+            let published = effects.topology.as_ref().map(|it| it.event);
             self.finish_active(now, frozen, effects);
+            // A count-in or a hand-over can begin there.
+            if effects.topology.as_ref().map(|it| it.event) != published {
+                self.membership.publish_topology(&mut self.engine, effects);
+            }
         }
         self.end_if_stopped(effects);
     }

@@ -20,6 +20,14 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
         HaEvent::Cluster(event) => cluster_lines::line(event),
         HaEvent::Level(level) => format_level(*level),
         HaEvent::ReplicaLost { orderly } => replica_lost(*orderly),
+        HaEvent::ReplicaStepsOut => {
+            info("Replication pauses, so that the voters can change or another broker can become the replica")
+        }
+        HaEvent::WaitsAsSpare => info(
+            "Waiting as a spare: the active server keeps the replica's place for another broker. This server replicates \
+             when that place is free.",
+        ),
+        HaEvent::SpareJoins(address) => info(&format!("The spare at {address} becomes the replica")),
         HaEvent::ServesAlone { epoch } => serving_alone(*epoch),
         HaEvent::TakesOver => pair::TAKING_OVER.line(format!("{node_id} to become 'active'")),
         HaEvent::MayNotTakeOver => pair::NO_FAILOVER.line(

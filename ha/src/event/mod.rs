@@ -37,6 +37,15 @@ pub enum HaEvent {
         /// The replica announced that it was leaving.
         orderly: bool,
     },
+    /// The replica has left the in-sync set at this broker's request, and still runs.
+    #[doc(hidden)]
+    ReplicaStepsOut,
+    /// The active broker has no place for this one as its replica.
+    #[doc(hidden)]
+    WaitsAsSpare,
+    /// The spare at this address gets the replica's place.
+    #[doc(hidden)]
+    SpareJoins(Arc<str>),
     /// The replica has been removed from the in-sync set.
     ServesAlone {
         /// The new epoch.

@@ -14,7 +14,7 @@ use crate::activation::stage::Stage;
 use crate::arbiter::Asked;
 use crate::effect::{Effects, HostCommand};
 use crate::event::{HaEvent, Integrity};
-use crate::identity::{IDENTIFIED, TailState};
+use crate::identity::{IDENTIFIED, Mark, TailState};
 use crate::input::Input;
 use crate::pair::{Order, Pair, View};
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
@@ -58,7 +58,9 @@ impl Node {
         if let Some(topology) = pair.topology_update(state) {
             effects.topology = Some(topology);
         }
-        if was_new {
+        // An empty backup may still be turned away, and join another node.
+        let is_primary = self.settings.pair.as_ref().is_some_and(|it| it.primary);
+        if was_new && (is_primary || state.mark != Mark::Out) {
             log_node_id(state, effects);
         }
         for order in orders {
@@ -196,6 +198,7 @@ impl Node {
             }
             Order::Unmute => self.hold(now, effects, |it| it.set_suspended(None)),
             Order::Cease => self.cease(now, effects),
+            Order::Listen(listens) => effects.doors.push(HostCommand::Listen(listens)),
             Order::StartAgain => self.close_clients(now, true, effects),
             Order::Stop => match self.activation {
                 Stage::Ceased => self.close_clients(now, false, effects),

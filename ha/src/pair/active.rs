@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The active broker: how its replica joins, is counted in, leaves and takes over. `docs/internals/ha-protocol.md`, A1 to A5, S4, S7.
 
+use std::sync::Arc;
+
 use hind_engine::storage::{Branch, Position};
 use hind_model::time::Instant;
 
 use super::order::{Order, View};
 use super::{AfterHandOver, AfterWrite, HaEvent, Pair, Role, send};
 use crate::identity::Mark;
-use crate::peer::{Message, PeerRole};
+use crate::peer::{LinkId, Message, PeerRole};
 
 /// The active broker's view of its replica.
 #[derive(Clone, Copy, Debug, Default)]
@@ -91,7 +93,7 @@ impl Pair {
     }
 
     /// A3, step 1: the peer has written `OUT`, and wants the records after `from`.
-    pub(super) fn on_join(&mut self, from: Position, view: &mut View<'_>) {
+    pub(super) fn on_join(&mut self, link: LinkId, from: Position, view: &mut View<'_>) {
         // The `Join` may have crossed this broker's hand-over or step-down.
         if let Some(active) = self.active() {
             active.progress = Progress::Following;
@@ -99,6 +101,9 @@ impl Pair {
             active.alone_at = None;
             active.serves_until = None;
             view.orders.push(Order::Feed(from));
+            self.reservation = None;
+            let peer = self.link_mut(link);
+            (peer.has_joined, peer.has_tail) = (true, false);
         }
     }
 
@@ -134,12 +139,11 @@ impl Pair {
         {
             active.progress = Progress::Counting;
             view.state.mark = Mark::In;
-            let peer = self.paired_hello().broker;
-            let in_sync = &mut view.state.current_epoch_mut().in_sync;
-            if !in_sync.contains(&peer) {
-                // From now on the replica has every record that is acknowledged in this epoch.
-                in_sync.push(peer);
-            }
+            let (me, peer) = (view.state.broker_id, self.paired_hello());
+            view.state.peer = Some(Arc::clone(&peer.address));
+            // From now on the replica has every record that is acknowledged in this epoch. R3: any other broker in the
+            // list was lost before its count-in was sent.
+            view.state.current_epoch_mut().in_sync = vec![me, peer.broker];
             self.write(AfterWrite::Count, view);
         }
     }
@@ -172,6 +176,10 @@ impl Pair {
         view.orders.push(Order::Tell(HaEvent::InSync));
         self.report_level(view);
         self.report_check(view);
+        // R2: the spares keep the history, which now names the replica.
+        for link in self.other_links() {
+            self.send_hello(link, view);
+        }
         self.fail_back_if_due(view);
     }
 
@@ -197,6 +205,7 @@ impl Pair {
         if orderly {
             self.granted_until = view.now;
         }
+        let was_asked = orderly && self.is_replica_leaving();
         self.step_out_sent = false;
         let serves_until = self.serves_until().filter(|_| !orderly);
         let alone_at = self.shrink_time_after_loss(serves_until, view.now);
@@ -211,8 +220,10 @@ impl Pair {
         }
         if progress != Progress::None {
             view.orders.push(Order::EndFeed);
-            view.orders
-                .push(Order::Tell(HaEvent::ReplicaLost { orderly }));
+            view.orders.push(Order::Tell(match was_asked {
+                true => HaEvent::ReplicaStepsOut,
+                false => HaEvent::ReplicaLost { orderly },
+            }));
         }
     }
 
@@ -278,7 +289,7 @@ impl Pair {
         };
         let has_all = active.progress == Progress::In && active.replicated >= view.end;
         // A replica that was asked to step out does not take over, and its `Leave` is yet to come.
-        if !has_all || self.step_out_sent || self.writing.is_some() {
+        if !has_all || self.is_replica_leaving() || self.writing.is_some() {
             return;
         }
         self.role = Role::HandedOver(then);
@@ -311,14 +322,14 @@ impl Pair {
     }
 
     /// A5: of two active brokers, the one with the lower epoch steps down.
-    pub(super) fn resolve_split_brain(&mut self, view: &mut View<'_>) {
-        if self.resolve_by_voter_set(view) {
+    pub(super) fn resolve_split_brain(&mut self, link: LinkId, view: &mut View<'_>) {
+        if self.resolve_by_voter_set(link, view) {
             return;
         }
         if self.is_arbitrated() {
             return self.renew_at_once();
         }
-        if let Some(epoch) = self.surpassed_by(view) {
+        if let Some(epoch) = self.surpassed_by(link, view) {
             view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
             self.step_down(view);
@@ -326,8 +337,8 @@ impl Pair {
     }
 
     /// The peer's epoch, if the peer is active and outranks this broker.
-    pub(super) fn surpassed_by(&self, view: &View<'_>) -> Option<u64> {
-        let other = self.links.get(&self.partner?)?.hello.as_ref()?;
+    pub(super) fn surpassed_by(&self, link: LinkId, view: &View<'_>) -> Option<u64> {
+        let other = self.hello_at(link);
         let theirs = (other.epoch, other.primary);
         let is_above = theirs > (view.state.epoch, self.settings.primary);
         (other.role == PeerRole::Active && is_above).then_some(other.epoch)

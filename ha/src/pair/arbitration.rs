@@ -476,6 +476,7 @@ impl Pair {
         let hello = peer.and_then(|peer| peer.hello.as_ref());
         let hello =
             hello.filter(|hello| hello.role == PeerRole::Idle && view.state.mark == Mark::In);
+        let hello = hello.filter(|it| self.may_ask(it, view) && !Self::is_replaced_by(it, view));
         hello.is_some_and(|hello| {
             let theirs = Rank {
                 mark: hello.mark as u8,
@@ -489,7 +490,7 @@ impl Pair {
     }
 
     fn log_waiting_once(&mut self, view: &mut View<'_>) {
-        if !self.arbitration.has_logged_wait {
+        if !self.arbitration.has_logged_wait && !self.is_spare() {
             self.arbitration.has_logged_wait = true;
             if !view.is_blank() {
                 let epoch = self.registered_epoch();

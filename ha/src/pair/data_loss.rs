@@ -8,6 +8,7 @@ use hind_engine::storage::{Level, PeerSynced, Position};
 
 use super::handshake::OTHER_NODE_ID;
 use super::order::{Order, View};
+use super::partner::last_peer;
 use super::{AfterWrite, HaEvent, Pair, Role, send};
 use crate::event::Integrity;
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
@@ -28,6 +29,16 @@ fn copy_rank(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Optio
     let was_in_sync = history.iter().any(|entry| entry.in_sync.contains(&broker));
     let last = history.iter().rfind(|entry| entry.first <= end)?;
     was_in_sync.then_some((last.branch.epoch, end))
+}
+
+/// R6: whether both brokers may be `OUT` because a third one serves, and not because data was lost.
+fn may_have_successor(other: &Hello, view: &View<'_>) -> bool {
+    let mut pairs = view.state.history.iter().rev().map(|it| &it.in_sync);
+    let latest = pairs.find(|in_sync| in_sync.len() > 1);
+    let is_spare = latest.is_some_and(|it| !it.contains(&view.state.broker_id));
+    // It has given up its files to copy an active broker's. After the loss of its disk it would know no epoch.
+    let has_cleared = other.history.is_empty() && other.epoch > view.state.epoch;
+    is_spare || has_cleared || Pair::is_replaced_by(other, view)
 }
 
 fn log(event: Integrity, view: &mut View<'_>) {
@@ -51,26 +62,6 @@ impl Pair {
             send(link, Message::Leave, view);
             self.role = Role::Starting;
             view.orders.push(Order::Clear);
-        }
-    }
-
-    /// Whether this is the broker that this one was last paired with, or a new installation at its address.
-    fn is_former_peer(&self, hello: &Hello, view: &View<'_>) -> bool {
-        let me = view.state.broker_id;
-        let mut peers = view
-            .state
-            .history
-            .iter()
-            .rev()
-            .flat_map(|it| &it.in_sync)
-            .filter(|it| **it != me);
-        match peers.clone().any(|broker| *broker == hello.broker) {
-            true => peers.next() == Some(&hello.broker),
-            false => view
-                .state
-                .peer
-                .as_ref()
-                .is_none_or(|it| *it == hello.address),
         }
     }
 
@@ -110,9 +101,10 @@ impl Pair {
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
         let may_serve = !view.state.is_new()
+            && !may_have_successor(hello, view)
             && self.damage.is_none()
             && hello.role == PeerRole::Idle
-            && self.is_former_peer(hello, view);
+            && self.may_ask(hello, view);
         (may_serve && is_better).then_some(hello)
     }
 
@@ -134,23 +126,38 @@ impl Pair {
     /// D4 with an arbiter: neither broker has the data that the register's in-sync set stands for.
     pub(super) fn replaces_peer(&self, in_sync: &[BrokerId], view: &View<'_>) -> bool {
         let hello = self.has_better_copy(view);
-        hello.is_some_and(|hello| hello.end == Position(0) || !in_sync.contains(&hello.broker))
+        hello.is_some_and(|hello| {
+            let me = view.state.broker_id;
+            let known = [
+                Some(me),
+                Some(hello.broker),
+                last_peer(me, &view.state.history),
+            ];
+            // A third broker in the register may still hold everything.
+            let has_third = in_sync.iter().any(|it| !known.contains(&Some(*it)));
+            !has_third && (hello.end == Position(0) || !in_sync.contains(&hello.broker))
+        })
     }
 
-    /// D5: whether the active broker lacks records that it once had synced. `common` is the last position that both have.
+    /// D5: whether the broker that continued the log lacks records that it once had synced. `common` is the last position that both have.
     pub(super) fn has_lost_records(
         &self,
-        active: &Hello,
+        successor: BrokerId,
         common: Position,
         view: &View<'_>,
     ) -> bool {
-        let both = [active.broker, view.state.broker_id];
+        let both = [successor, view.state.broker_id];
         let mut history = view.state.history.iter();
         let shared = history.rfind(|entry| both.iter().all(|it| entry.in_sync.contains(it)));
         shared.is_some_and(|entry| {
             let PeerSynced { epoch, position } = self.peer_synced;
             common < entry.first || epoch == entry.branch.epoch && common < position
         })
+    }
+
+    /// Whether the partner is only another waiting broker.
+    fn is_unpaired_with(&self, partner: LinkId) -> bool {
+        matches!(self.role, Role::Idle) && self.hello_at(partner).role == PeerRole::Idle
     }
 
     /// D6: the primary has lost its data, met no backup, and serves under a new node id. This backup gives up its own node
@@ -170,7 +177,9 @@ impl Pair {
             && view.state.peer.as_ref() == Some(&hello.address)
             && hello.history.iter().all(|entry| entry.in_sync.len() == 1)
             && !history.any(|entry| entry.in_sync.contains(&hello.broker));
-        let is_free = self.partner.is_none_or(|it| it == link)
+        let is_free = self
+            .partner
+            .is_none_or(|it| it == link || self.is_unpaired_with(it))
             && matches!(self.role, Role::Idle | Role::Active(_));
         if !is_replacement || !is_free || self.settings.primary || view.is_blank() {
             return false;

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_engine::storage::Level;
+
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, Mark};
@@ -21,7 +23,7 @@ impl Pair {
         if self.yield_to_replacement(link, &hello, view) {
             return;
         }
-        if let Err(why) = self.validate_peer(&hello, view) {
+        if let Err(why) = self.validate_peer(link, &hello, view) {
             if self.is_refusal_notable(link, &hello, view) && self.refused.insert(why) {
                 view.orders.push(Order::Tell(HaEvent::Refused(why)));
             }
@@ -32,30 +34,25 @@ impl Pair {
             self.link_mut(link).unrecognized = Some(hello);
             return;
         }
-        let broker = hello.broker;
-        self.client_topology.set_peer(&hello.address);
-        // Written with the next change, so that a broker that starts isolated can redirect its clients. Between two idle
-        // brokers it stays as it was, because it identifies the former peer.
-        if view.state.peer.is_none() || self.serves() || hello.role == PeerRole::Active {
-            view.state.peer = Some(Arc::clone(&hello.address));
-        }
-        let before = self.partner.filter(|before| *before != link);
-        self.link_mut(link).hello = Some(hello);
-        if let Some(before) = before {
-            if self.broker_at(before) != Some(broker) {
-                // This pair already has both of its brokers.
-                self.refuse_peer(link, view);
-                return;
-            }
+        let is_same = |it: &LinkId| *it != link && self.broker_at(*it) == Some(hello.broker);
+        if let Some(before) = self.links.keys().copied().find(is_same) {
             // The peer has reconnected before the loss of the old link was noticed.
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);
         }
         self.strangers_since = None;
-        if self.partner.replace(link).is_none() {
-            self.recognize(link, self.paired_hello(), view);
+        let is_active = hello.role == PeerRole::Active;
+        let peer = self.link_mut(link);
+        peer.is_hello_stale = false;
+        if peer.hello.replace(hello).is_none() {
+            self.recognize(link, self.hello_at(link), view);
         }
-        self.react_to_peer_role(view);
+        if is_active && self.serves() {
+            self.resolve_split_brain(link, view);
+            self.choose_partner(view);
+        } else if !self.choose_partner(view) && self.partner == Some(link) {
+            self.react_to_peer_role(view);
+        }
     }
 
     /// Whether the refusal of this broker points to a wrong configuration. Most do not: in a cluster of several pairs, every
@@ -85,7 +82,7 @@ impl Pair {
         since.after(STRANGER_GRACE) <= view.now
     }
 
-    fn refuse_peer(&mut self, link: LinkId, view: &mut View<'_>) {
+    pub(super) fn refuse_peer(&mut self, link: LinkId, view: &mut View<'_>) {
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
         self.on_link_lost(link, Loss::Closed, view);
     }
@@ -96,6 +93,12 @@ impl Pair {
         hello.expect(
             "§3: this state needs a link to the other broker, which begins with its `Hello`",
         )
+    }
+
+    /// The latest `Hello` of an accepted broker.
+    pub(super) fn hello_at(&self, link: LinkId) -> &Hello {
+        let hello = self.links.get(&link).and_then(|peer| peer.hello.as_ref());
+        hello.expect("§3: only a broker that has introduced itself is dealt with")
     }
 
     pub(super) fn partner_hello(&self) -> Option<&Hello> {
@@ -111,7 +114,12 @@ impl Pair {
         Some(self.links.get(&link)?.hello.as_ref()?.broker)
     }
 
-    fn validate_peer(&self, hello: &Hello, view: &View<'_>) -> Result<(), &'static str> {
+    fn validate_peer(
+        &self,
+        link: LinkId,
+        hello: &Hello,
+        view: &View<'_>,
+    ) -> Result<(), &'static str> {
         if hello.broker == view.state.broker_id {
             return Err(
                 "it has this broker's id, so one data directory is a copy of the other; set the copy aside",
@@ -120,7 +128,15 @@ impl Pair {
         if hello.group != self.settings.group {
             return Err("its group-name differs; give both brokers of a pair the same group-name");
         }
-        if hello.primary == self.settings.primary && self.settings.coordination.is_none() {
+        // Two empty backups that name only each other have no primary to copy.
+        let lacks_primary = hello.node.is_none()
+            && view.is_blank()
+            && self.settings.peer_address.as_ref() == Some(&hello.address);
+        let may_be_alike = match self.settings.primary {
+            true => self.settings.coordination.is_some(),
+            false => self.level_of(link) >= Level::THIRD && !lacks_primary,
+        };
+        if hello.primary == self.settings.primary && !may_be_alike {
             return Err(
                 "both brokers have the same role; configure one as <primary> and one as <backup>",
             );
@@ -141,6 +157,9 @@ impl Pair {
         let Some(link) = self.partner else {
             return;
         };
+        if self.links[&link].is_hello_stale {
+            return;
+        }
         let hello = self.paired_hello().clone();
         match (&self.role, hello.role) {
             // The voter set has changed. A claim at the old voters, which may be gone for good, is void.
@@ -155,7 +174,8 @@ impl Pair {
                 self.role = Role::Idle;
                 self.follow(&hello, view);
             }
-            (Role::Idle | Role::Probing { .. }, PeerRole::Idle) => {
+            // R4: a spare says nothing about the active broker.
+            (Role::Idle | Role::Probing { .. }, PeerRole::Idle) if self.may_ask(&hello, view) => {
                 self.role = Role::Idle;
                 if view.state.mark == Mark::In && !self.is_arbitrated() {
                     let rank = self.rank(view);
@@ -165,7 +185,7 @@ impl Pair {
                 }
             }
             (Role::Active(_) | Role::Frozen { .. }, PeerRole::Active) => {
-                self.resolve_split_brain(view)
+                self.resolve_split_brain(link, view)
             }
             (Role::HandedOver(then), PeerRole::Active) => self.finish_hand_over(*then, view),
             // One of the two is in a transition, and sends a new `Hello` at its end; or they already replicate.
@@ -174,26 +194,44 @@ impl Pair {
     }
 
     /// Sends this broker's current state on every link.
-    pub(super) fn broadcast_hello(&self, view: &mut View<'_>) {
-        for link in self.links.keys() {
-            let hello = self.hello(view);
-            send(*link, Message::Hello(hello), view);
+    pub(super) fn broadcast_hello(&mut self, view: &mut View<'_>) {
+        for link in self.links.keys().copied().collect::<Vec<_>>() {
+            self.send_hello(link, view);
         }
     }
 
-    pub(super) fn hello(&self, view: &View<'_>) -> Hello {
+    /// Tells the brokers other than the partner of a change of role, which the partner learns from the protocol itself.
+    pub(super) fn refresh_hellos(&mut self, view: &mut View<'_>) {
+        for link in self.other_links() {
+            if self.links[&link].told_role != self.peer_role() {
+                self.send_hello(link, view);
+            }
+        }
+    }
+
+    pub(super) fn send_hello(&mut self, link: LinkId, view: &mut View<'_>) {
+        let hello = self.hello(view);
+        self.link_mut(link).told_role = hello.role;
+        send(link, Message::Hello(hello), view);
+    }
+
+    fn peer_role(&self) -> PeerRole {
+        match self.role {
+            Role::Active(_) | Role::Frozen { .. } => PeerRole::Active,
+            Role::Replica { .. } | Role::Joining { .. } => PeerRole::Replica,
+            Role::Idle => PeerRole::Idle,
+            _ => PeerRole::Busy,
+        }
+    }
+
+    fn hello(&self, view: &View<'_>) -> Hello {
         Hello {
             broker: view.state.broker_id,
             node: (!view.is_blank()).then_some(view.state.node_id),
             group: self.settings.group.clone(),
             primary: self.settings.primary,
             isolation: self.settings.isolation,
-            role: match self.role {
-                Role::Active(_) | Role::Frozen { .. } => PeerRole::Active,
-                Role::Replica { .. } | Role::Joining { .. } => PeerRole::Replica,
-                Role::Idle => PeerRole::Idle,
-                _ => PeerRole::Busy,
-            },
+            role: self.peer_role(),
             epoch: view.state.epoch,
             mark: view.state.mark,
             history: view.state.history.clone(),

@@ -13,20 +13,20 @@ impl Pair {
     pub fn recovered(&mut self, view: &mut View<'_>) {
         if matches!(self.role, Role::Starting) && self.writing.is_none() {
             self.start_peer_lookup(view);
+            self.update_port(view);
         }
     }
 
     /// Serves, claims or stands by, as the mark and the arbiter allow.
     pub(super) fn begin(&mut self, view: &mut View<'_>) {
         self.role = Role::Idle;
-        self.client_topology
-            .set_peer_if_unknown(view.state.peer.as_ref());
         self.apply_voter_set(view);
         if self.is_arbitrated() {
             return self.start_arbitration(view);
         }
         if view.state.mark == Mark::Sole {
-            if self.surpassed_by(view).is_some() {
+            let surpassed = self.partner.and_then(|link| self.surpassed_by(link, view));
+            if surpassed.is_some() {
                 return self.step_down(view);
             }
             let seen = view.state.epoch;
@@ -83,7 +83,7 @@ impl Pair {
             return view.orders.push(Order::Tell(refused));
         }
         let alone = matches!(self.role, Role::Idle | Role::Probing { .. });
-        if !alone || self.writing.is_some() {
+        if !alone || self.is_spare() || self.writing.is_some() {
             view.orders.push(Order::Tell(HaEvent::NotForced));
             return;
         }

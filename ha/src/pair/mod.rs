@@ -14,6 +14,8 @@
 //! With an arbiter: Idle, Probing ─▶ Petitioning ─▶ Claiming
 //! ```
 //!
+//! A set can have further brokers, which wait in `Idle` as spares (§17).
+//!
 //! The machine knows positions but no records; [`crate::replication`] moves those. It never relies on another host's
 //! clock. A transition that has to be durable first takes effect in [`Pair::written`].
 
@@ -30,10 +32,13 @@ mod lifecycle;
 mod network_check;
 mod options;
 mod order;
+mod partner;
 mod passive;
 mod peer_lookup;
+mod port;
 mod probe;
 mod role;
+mod spares;
 mod status;
 mod topology;
 mod voter_change;
@@ -46,7 +51,7 @@ use hind_model::time::Instant;
 
 pub use crate::event::{CheckEvent, HaEvent};
 use crate::identity::VoterSet;
-use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
+use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use crate::policy::IsolationPolicy;
 use crate::quorum::Candidates;
 pub use active::{Active, Progress};
@@ -58,8 +63,10 @@ use network_check::Check;
 #[doc(hidden)]
 pub use options::PairOptions;
 pub use order::{Order, View};
+use port::Port;
 use probe::Probe;
 pub use role::{AfterHandOver, Role};
+use spares::{Admission, Reservation};
 use topology::ClientTopology;
 
 #[doc(hidden)]
@@ -92,6 +99,40 @@ struct Peer {
     /// A `Hello` that waits for [`Message::Recognized`], and whether that has come.
     unrecognized: Option<Hello>,
     has_recognized: bool,
+    /// The role in the last `Hello` that it was sent.
+    told_role: PeerRole,
+    /// Its `Hello` is older than records that came from it, or a new one is about to come.
+    is_hello_stale: bool,
+    /// It has sent [`Message::ClosesPort`].
+    closes_port: bool,
+    /// It has sent [`Message::Spare`], and no [`Message::Vacancy`] since.
+    is_full: bool,
+    /// Whether this broker, as the active one, lets it join.
+    admission: Admission,
+    /// It has sent [`Message::HasTail`], and has not joined since.
+    has_tail: bool,
+    /// It has become this broker's replica.
+    has_joined: bool,
+}
+
+impl Peer {
+    fn new(now: Instant) -> Self {
+        Self {
+            heartbeats: Heartbeats::new(now),
+            hello: None,
+            level: Level::FIRST,
+            offers_check: false,
+            unrecognized: None,
+            has_recognized: false,
+            told_role: PeerRole::Busy,
+            is_hello_stale: false,
+            closes_port: false,
+            is_full: false,
+            admission: Admission::Open,
+            has_tail: false,
+            has_joined: false,
+        }
+    }
 }
 
 /// The state machine of one broker of a replicated pair.
@@ -104,8 +145,12 @@ pub struct Pair {
     options: PairOptions,
     role: Role,
     links: OrderedMap<LinkId, Peer>,
-    /// The link to the other broker of the pair.
+    /// The link to the other broker of the pair: of an active broker, to the one that has the replica's place.
     partner: Option<LinkId>,
+    reservation: Option<Reservation>,
+    /// The wait as a spare has been logged.
+    was_spare: bool,
+    port: Port,
     writing: Option<AfterWrite>,
     /// Messages that arrived during a write of `node.state`.
     held: VecDeque<(LinkId, Message)>,
@@ -152,7 +197,7 @@ impl Pair {
     /// A machine in [`Role::Starting`].
     pub fn new(settings: PairSettings) -> Self {
         Self {
-            client_topology: ClientTopology::new(settings.peer_address.clone()),
+            client_topology: ClientTopology::default(),
             isolation: settings.isolation,
             settings,
             options: PairOptions::default(),
@@ -162,6 +207,9 @@ impl Pair {
             role: Role::Starting,
             links: OrderedMap::new(),
             partner: None,
+            reservation: None,
+            was_spare: false,
+            port: Port::default(),
             writing: None,
             held: VecDeque::new(),
             granted_until: Instant::default(),
@@ -214,12 +262,15 @@ impl Pair {
 
     /// Whether messages of this link wait for a write of `node.state`; its `Hello` may be among them.
     pub fn holds_back(&self, link: LinkId) -> bool {
-        self.held.iter().any(|(from, _)| *from == link)
+        let peer = self.links.get(&link);
+        let may_join = peer.is_some_and(|peer| peer.admission == Admission::Open);
+        may_join && self.held.iter().any(|(from, _)| *from == link)
     }
 
     /// If the peer is the active broker: when the last heartbeat that it answered was sent.
     pub fn served_elsewhere(&self) -> Option<Instant> {
-        let follows = matches!(self.role, Role::Replica { .. } | Role::Merging { .. });
+        let follows =
+            matches!(self.role, Role::Replica { .. } | Role::Merging { .. }) || self.is_spare();
         let peer = self.links.get(&self.partner.filter(|_| follows)?)?;
         Some(peer.heartbeats.last_answered())
     }
@@ -236,8 +287,11 @@ impl Pair {
             Role::Idle if self.writing.is_none() => self.no_peer_until,
             _ => None,
         };
+        let reserved = self.reservation.as_ref().map(|it| it.until);
         heartbeats
             .chain(probe)
+            .chain(reserved.filter(|_| self.serves() && self.writing.is_none()))
+            .chain(self.port.deadline())
             .chain(own.and_then(|at| self.after_check(at)))
             .chain(self.lookup_until.filter(|_| self.writing.is_none()))
             .chain(self.serves_until())
@@ -255,10 +309,11 @@ impl Pair {
         match event {
             PeerEvent::Opened => self.on_link_opened(link, view),
             PeerEvent::Lost(loss) => self.on_link_lost(link, loss, view),
-            PeerEvent::Probed { refused } if self.on_lookup_probe(link, refused, view.now) => {}
+            PeerEvent::Probed { refused } if self.on_lookup_probe(link, refused, view) => {}
             PeerEvent::Probed { refused } => self.on_probe_result(link, refused, view),
             PeerEvent::NetworkChecked { passed } => self.on_check_result(link, passed, view),
             PeerEvent::Said(Message::ChecksNetwork) => self.on_check_offer(link),
+            PeerEvent::Said(Message::ClosesPort) => self.link_mut(link).closes_port = true,
             PeerEvent::Said(Message::Beat { nonce, lease }) => {
                 self.on_beat(link, nonce, lease, view)
             }
@@ -297,7 +352,11 @@ impl Pair {
 
     /// Runs the transitions that are due by time, or that waited for a write.
     fn advance(&mut self, view: &mut View<'_>) {
+        self.choose_partner(view);
         self.run_due_transitions(view);
+        self.refresh_hellos(view);
+        self.report_spare(view);
+        self.update_port(view);
         self.assert_invariants(view);
     }
 
@@ -366,20 +425,9 @@ impl Pair {
 
     fn on_link_opened(&mut self, link: LinkId, view: &mut View<'_>) {
         assert!(!self.links.contains_key(&link), "a link id is never reused");
-        self.links.insert(
-            link,
-            Peer {
-                heartbeats: Heartbeats::new(view.now),
-                hello: None,
-                level: Level::FIRST,
-                offers_check: false,
-                unrecognized: None,
-                has_recognized: false,
-            },
-        );
+        self.links.insert(link, Peer::new(view.now));
         send(link, Message::Level(Level::HIGHEST), view);
-        let hello = self.hello(view);
-        send(link, Message::Hello(hello), view);
+        self.send_hello(link, view);
     }
 
     fn on_link_lost(&mut self, link: LinkId, loss: Loss, view: &mut View<'_>) {
@@ -399,7 +447,9 @@ impl Pair {
             }
             Role::Active(_) | Role::Frozen { .. } => {
                 self.lost_replica(false, view);
-                if self.waits_out_replica(view.now) && loss == Loss::Closed {
+                self.reserve_place(&peer, view.now);
+                // W1: a closed port refuses connections while its broker runs.
+                if self.waits_out_replica(view.now) && loss == Loss::Closed && !peer.closes_port {
                     self.start_probe(link, &peer, view);
                 }
             }
@@ -414,21 +464,28 @@ impl Pair {
         match message {
             Message::Hello(hello) => self.on_hello(link, hello, view),
             Message::Recognized => self.on_recognized(link, view),
+            Message::Spare => self.on_spare(link, view),
+            Message::Vacancy => self.on_vacancy(link),
             // The sender has not introduced itself, or waits for `Recognized`.
+            _ if self.broker_at(link).is_none() => {}
+            Message::Waits => self.on_waits(link, view),
+            Message::HasTail => self.link_mut(link).has_tail = true,
+            Message::Ask(rank) => self.on_ask(link, rank, view),
+            Message::Consent { epoch } => self.on_consent(link, epoch, view),
+            // The sender has yet to learn that it is a spare.
             _ if self.partner != Some(link) => {}
             Message::Join { .. } if !self.reads_store(link) => self.refuse_join(link, view),
-            Message::Join { from } => self.on_join(from, view),
+            Message::Join { from } => self.on_join(link, from, view),
             Message::JoinAt { first } => self.on_join_at(first, view),
             Message::CountedIn { epoch } => self.on_counted_in(epoch, view),
             Message::Counted => self.on_counted(view),
             Message::Leave => self.lost_replica(true, view),
             Message::StepOut => self.on_step_out(view),
             Message::HandOver { epoch } => self.on_hand_over(epoch, view),
-            Message::Ask(rank) => self.on_ask(link, rank, view),
-            Message::Consent { epoch } => self.on_consent(epoch, view),
             // Handled in `peer`, or by the node.
             Message::Level(_)
             | Message::ChecksNetwork
+            | Message::ClosesPort
             | Message::Records(_)
             | Message::Durable(_)
             | Message::File(..)

@@ -76,6 +76,9 @@ pub enum Order {
     StartAgain,
     /// Disconnect the clients and stop.
     Stop,
+    /// Open (`true`) or close the acceptors that have `whilePassive=closed`.
+    #[doc(hidden)]
+    Listen(bool),
     /// Log this event.
     Tell(HaEvent),
 }

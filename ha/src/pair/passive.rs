@@ -2,13 +2,15 @@
 //! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `docs/internals/ha-protocol.md`,
 //! §6.
 
+use std::sync::Arc;
+
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
 
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::event::Integrity;
-use crate::identity::{HistoryEntry, Mark, Promise, TailState, common_end};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, Promise, TailState, common_end};
 use crate::peer::{Hello, LinkId, Loss, Message, Rank};
 use crate::policy::MergePolicy;
 
@@ -54,6 +56,7 @@ impl Pair {
                 self.role = Role::Active(Active::default());
                 view.orders.push(Order::Serve(branch));
                 self.broadcast_hello(view);
+                self.assign_place(view);
             }
             Role::Ended => {}
             _ => unreachable!("A4: only a stop interrupts a claim"),
@@ -67,6 +70,8 @@ impl Pair {
             "S3: only an idle broker joins"
         );
         self.cancel_force();
+        // Written with the next change, so that a broker that starts isolated can redirect its clients.
+        view.state.peer = Some(Arc::clone(&active.address));
         // Epochs of different node ids are not comparable.
         let is_other_node = view.is_blank() && active.node != Some(view.state.node_id);
         let is_above = active.epoch >= view.state.epoch
@@ -74,12 +79,22 @@ impl Pair {
         let may = is_other_node || is_above;
         let Some(node) = active.node.filter(|_| may) else {
             // A5: the active broker first has to move above this broker's epoch and voter set.
+            let last = view.state.history.last();
+            if last.is_some_and(|entry| entry.branch.epoch > active.epoch) {
+                self.asks_to_merge(view);
+            }
             return;
         };
         let end = self.damage.map_or(view.end, |damage| damage.end);
         let common = common_end((&view.state.history, end), (&active.history, active.end));
         if common < end || self.damage.is_some() {
             self.resolve_tail((common, end), active, view);
+            return;
+        }
+        let state = &*view.state;
+        let is_stored = (state.node_id, state.mark, state.epoch) == (node, Mark::Out, active.epoch)
+            && state.history == active.history;
+        if is_stored && self.is_place_taken() {
             return;
         }
         view.state.node_id = node;
@@ -91,7 +106,7 @@ impl Pair {
     }
 
     /// M1, M2: the records after `common` are not in the active broker's log. They are merged, unless they were never
-    /// acknowledged: every acknowledgement needed the active broker's disk, and that has lost nothing.
+    /// acknowledged: every acknowledgement needed the disk of the broker that continued the log, and that has lost nothing.
     fn resolve_tail(
         &mut self,
         (common, end): (Position, Position),
@@ -99,12 +114,13 @@ impl Pair {
         view: &mut View<'_>,
     ) {
         let last = view.state.history.last();
-        let has_lost = common < end && self.has_lost_records(active, common, view);
+        let successor = successor(view.state, common, active);
+        let has_lost = common < end && self.has_lost_records(successor, common, view);
         if has_lost {
             view.orders
                 .push(Order::Tell(HaEvent::Integrity(Integrity::PeerLostRecords)));
         }
-        if !has_lost && last.is_some_and(|entry| entry.in_sync.contains(&active.broker)) {
+        if !has_lost && last.is_some_and(|entry| entry.in_sync.contains(&successor)) {
             let tail = self.damage.map_or(TailState::Parked, |_| TailState::Merged);
             return self.cut(common, tail, view);
         }
@@ -112,6 +128,9 @@ impl Pair {
         let is_unrelated = last.is_none() || common == Position(0) && self.lacks_origin(view);
         if common < end && (is_unrelated || self.settings.merge == MergePolicy::Discard) {
             return self.cut(common, TailState::Cut, view);
+        }
+        if common < end && self.asks_to_merge(view) {
+            return;
         }
         self.role = Role::Merging { after: common };
         if common >= end {
@@ -121,6 +140,13 @@ impl Pair {
             .push(Order::Tell(HaEvent::Merges { after: common }));
         let tail = tail_after(common, &view.state.history, &active.history);
         view.orders.push(Order::Merge(tail));
+    }
+
+    /// R5: a spare needs the replica's place for a merge. Returns whether this broker is a spare.
+    fn asks_to_merge(&self, view: &mut View<'_>) -> bool {
+        let link = self.partner.filter(|_| self.is_place_taken());
+        link.inspect(|link| send(*link, Message::HasTail, view))
+            .is_some()
     }
 
     /// Whether the history was rebuilt from the journal, because `node.state` was lost.
@@ -163,13 +189,16 @@ impl Pair {
     /// The mark `OUT` is durable: asks the active broker for its records.
     pub(super) fn join(&mut self, from: Position, view: &mut View<'_>) {
         // The link may have been lost, or the broker stopped, during the write.
-        if let (Role::Idle, Some(link)) = (&self.role, self.partner) {
+        if let (Role::Idle, Some(link)) = (&self.role, self.partner)
+            && !self.is_place_taken()
+        {
             assert_eq!(
                 view.state.mark,
                 Mark::Out,
                 "S3: `Join` follows the durable mark OUT"
             );
             self.role = Role::Joining { from };
+            self.link_mut(link).is_hello_stale = true;
             send(link, Message::Join { from }, view);
         }
     }
@@ -198,13 +227,8 @@ impl Pair {
             view.state.history.clone_from(&active.history);
             view.state.electorate.clone_from(&active.electorate);
             let me = view.state.broker_id;
-            if let Some(entry) = view
-                .state
-                .history
-                .last_mut()
-                .filter(|it| !it.in_sync.contains(&me))
-            {
-                entry.in_sync.push(me);
+            if let Some(entry) = view.state.history.last_mut() {
+                entry.in_sync = vec![active.broker, me];
             }
             self.write(AfterWrite::Counted, view);
         }
@@ -227,9 +251,7 @@ impl Pair {
     /// S1: the broker with the lower rank gives up its claim, durably, before it consents.
     pub(super) fn on_ask(&mut self, link: LinkId, theirs: Rank, view: &mut View<'_>) {
         if matches!(self.role, Role::Active(_) | Role::Frozen { .. }) {
-            let hello = self.hello(view);
-            send(link, Message::Hello(hello), view);
-            return;
+            return self.send_hello(link, view);
         }
         let may_consent = matches!(self.role, Role::Idle) && !self.is_arbitrated();
         if !may_consent || view.state.mark == Mark::Sole {
@@ -237,8 +259,13 @@ impl Pair {
         }
         let rank = self.rank(view);
         if theirs < rank {
-            // The peer does not know yet that this broker is idle too.
-            send(link, Message::Ask(rank), view);
+            if self.may_ask(self.hello_at(link), view) {
+                // The peer does not know yet that this broker is idle too.
+                send(link, Message::Ask(rank), view);
+            }
+            return;
+        }
+        if !self.may_consent_to(self.hello_at(link), view) {
             return;
         }
         if view.state.mark == Mark::Out && view.state.epoch > theirs.epoch {
@@ -260,8 +287,9 @@ impl Pair {
     }
 
     /// S2: the peer has the lower rank, and will not claim.
-    pub(super) fn on_consent(&mut self, epoch: u64, view: &mut View<'_>) {
-        if matches!(self.role, Role::Idle) && view.state.mark == Mark::In {
+    pub(super) fn on_consent(&mut self, link: LinkId, epoch: u64, view: &mut View<'_>) {
+        let is_candidate = matches!(self.role, Role::Idle) && view.state.mark == Mark::In;
+        if is_candidate && self.may_ask(self.hello_at(link), view) {
             self.claim(epoch.saturating_sub(1), view);
         }
     }
@@ -304,6 +332,19 @@ impl Pair {
         }
         // A peer that reconnected before the loss was noticed still takes this broker for a replica.
         self.broadcast_hello(view);
+    }
+}
+
+/// The broker that continued the log after `common`: the active one, or in a larger set a member of the tail's in-sync set
+/// that served before it.
+fn successor(state: &NodeState, common: Position, active: &Hello) -> BrokerId {
+    let next = active.history.iter().find(|it| it.first == common.next());
+    let last = state.history.last().filter(|it| it.first <= common);
+    let members = last.map_or(&[][..], |it| &it.in_sync);
+    let has_continued = |it: &&BrokerId| next.is_some_and(|next| it.has_entered(next.branch));
+    match members.iter().find(has_continued) {
+        Some(member) if *member != state.broker_id && !members.contains(&active.broker) => *member,
+        _ => active.broker,
     }
 }
 

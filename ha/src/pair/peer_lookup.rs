@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use hind_engine::storage::Level;
 use hind_model::random::Random;
-use hind_model::time::Instant;
 
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
@@ -19,6 +18,8 @@ use crate::peer::{Hello, LinkId, Message, PeerRequest};
 const KNOWN_PEER_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long it waits if the configuration names no single peer, and how long a broker with data waits.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long it still waits after a refusal that may come from a closed port. A backup dials every 100 ms while it is refused.
+const DIAL_TIMEOUT: Duration = Duration::from_millis(300);
 
 impl Pair {
     /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without asking it.
@@ -43,9 +44,12 @@ impl Pair {
     }
 
     /// A probe has been answered. Returns whether it was the lookup's.
-    pub(super) fn on_lookup_probe(&mut self, link: LinkId, refused: bool, now: Instant) -> bool {
+    pub(super) fn on_lookup_probe(&mut self, link: LinkId, refused: bool, view: &View<'_>) -> bool {
         if link == LinkId::NONE && refused && self.lookup_until.is_some() {
-            self.lookup_until = Some(now);
+            self.lookup_until = Some(match self.options.closes_port && self.needs_node_id(view) {
+                true => view.now.after(DIAL_TIMEOUT),
+                false => view.now,
+            });
         }
         link == LinkId::NONE
     }

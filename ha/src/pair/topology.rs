@@ -11,12 +11,10 @@ use crate::identity::{NodeId, NodeState};
 
 /// The topology last published to clients.
 ///
-/// *Invariant*: both addresses are published as soon as they are known, whether or not their brokers run, so that a
-/// client fails over in any restart order.
+/// *Invariant*: the active broker names as its backup the last broker that it was in sync with. That holds while the
+/// backup is down, because clients must find it after any order of restarts.
 #[derive(Debug, Default)]
 pub(super) struct ClientTopology {
-    /// The peer's address.
-    other: Option<Arc<str>>,
     /// The node id and its text, which is needed in every turn.
     id: Option<(NodeId, Arc<str>)>,
     /// The epoch and content of the last update, without its event number.
@@ -25,23 +23,6 @@ pub(super) struct ClientTopology {
 }
 
 impl ClientTopology {
-    pub fn new(other: Option<Arc<str>>) -> Self {
-        Self {
-            other,
-            ..Self::default()
-        }
-    }
-
-    /// The peer has announced its address.
-    pub fn set_peer(&mut self, address: &Arc<str>) {
-        self.other = Some(Arc::clone(address));
-    }
-
-    /// Falls back to the address in `node.state`.
-    pub fn set_peer_if_unknown(&mut self, address: Option<&Arc<str>>) {
-        self.other = self.other.take().or_else(|| address.cloned());
-    }
-
     fn id_text(&mut self, id: NodeId) -> Arc<str> {
         match &self.id {
             Some((known, text)) if *known == id => Arc::clone(text),
@@ -72,23 +53,28 @@ impl Pair {
 
     /// The topology for clients, if it has changed. There is no update while this broker may be about to serve.
     pub fn topology_update(&mut self, state: &NodeState) -> Option<Topology> {
+        if state.is_new() {
+            return None;
+        }
         let own = Some(Arc::clone(&self.settings.address));
-        let client_topology = &mut self.client_topology;
-        let other = client_topology.other.clone();
+        let other = || self.peer_address().or(state.peer.as_ref()).cloned();
         let (active, backup) = match self.role {
-            Role::Active(_) | Role::Frozen { .. } => (own, other),
-            Role::Joining { .. }
-            | Role::Merging { .. }
-            | Role::Replica { .. }
-            | Role::HandedOver(_) => (other, own),
+            Role::Active(_) | Role::Frozen { .. } => (own, state.peer.clone()),
+            Role::Replica { counted: true } | Role::HandedOver(_) => (other(), own),
+            Role::Joining { .. } | Role::Merging { .. } | Role::Replica { .. } => (other(), None),
+            Role::Idle if self.is_spare() => (other(), None),
             // Unknown: the peer may be active, and unreachable only from here.
-            Role::Idle => (None, other),
+            Role::Idle => {
+                let configured = self.settings.peer_address.as_ref();
+                (None, state.peer.as_ref().or(configured).cloned())
+            }
             Role::Starting
             | Role::Probing { .. }
             | Role::Petitioning
             | Role::Claiming
             | Role::Ended => return None,
         };
+        let client_topology = &mut self.client_topology;
         let topology = Topology {
             node_id: client_topology.id_text(state.node_id),
             event: 0,

@@ -11,7 +11,7 @@ use super::order::{Order, View};
 use super::{AfterWrite, Arbitration, HaEvent, Pair, Progress, Role, send};
 use crate::identity::VoterSet;
 use crate::lease::HELD;
-use crate::peer::Message;
+use crate::peer::{LinkId, Message};
 
 /// C10: what a force adds to the version. No broker changes its set that often without its peer.
 const FORCED_VERSION_STEP: u64 = 1 << 20;
@@ -101,8 +101,8 @@ impl Pair {
 
     /// Two active brokers have met. If one changed its voter set during the split brain, no arbiter decides for both, so
     /// the older set gives way. Returns whether this rule applies: a peer of the first level does not know it.
-    pub(super) fn resolve_by_voter_set(&mut self, view: &mut View<'_>) -> bool {
-        let peer = self.partner.and_then(|link| self.links.get(&link));
+    pub(super) fn resolve_by_voter_set(&mut self, link: LinkId, view: &mut View<'_>) -> bool {
+        let peer = self.links.get(&link);
         let peer = peer.filter(|peer| peer.level > Level::FIRST);
         let hello = peer.and_then(|peer| peer.hello.as_ref());
         let Some(hello) = hello.filter(|hello| hello.electorate != self.voter_set) else {

@@ -167,6 +167,11 @@ mod kind {
     pub const STEP_OUT: u8 = 20;
     pub const CHECKS_NETWORK: u8 = 30;
     pub const RECOGNIZED: u8 = 21;
+    pub const CLOSES_PORT: u8 = 31;
+    pub const SPARE: u8 = 32;
+    pub const WAITS: u8 = 33;
+    pub const HAS_TAIL: u8 = 34;
+    pub const VACANCY: u8 = 35;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -205,6 +210,11 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
         }
         Message::ChecksNetwork => frame.u8(kind::CHECKS_NETWORK),
         Message::Recognized => frame.u8(kind::RECOGNIZED),
+        Message::ClosesPort => frame.u8(kind::CLOSES_PORT),
+        Message::Spare => frame.u8(kind::SPARE),
+        Message::Waits => frame.u8(kind::WAITS),
+        Message::HasTail => frame.u8(kind::HAS_TAIL),
+        Message::Vacancy => frame.u8(kind::VACANCY),
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -306,6 +316,11 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
         },
         kind::CHECKS_NETWORK => Message::ChecksNetwork,
         kind::RECOGNIZED => Message::Recognized,
+        kind::CLOSES_PORT => Message::ClosesPort,
+        kind::SPARE => Message::Spare,
+        kind::WAITS => Message::Waits,
+        kind::HAS_TAIL => Message::HasTail,
+        kind::VACANCY => Message::Vacancy,
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -458,6 +473,11 @@ mod tests {
             },
             Message::Leave,
             Message::Recognized,
+            Message::ClosesPort,
+            Message::Spare,
+            Message::Waits,
+            Message::HasTail,
+            Message::Vacancy,
             Message::HandOver { epoch: 6 },
             Message::Ask(rank),
             Message::Consent { epoch: 8 },
@@ -520,6 +540,21 @@ mod tests {
             }
             assert_eq!(read, messages());
         }
+    }
+
+    #[test]
+    fn the_messages_of_level_3_keep_their_bytes() {
+        let mut bytes = Vec::new();
+        let all = [
+            Message::ClosesPort,
+            Message::Spare,
+            Message::Waits,
+            Message::HasTail,
+            Message::Vacancy,
+        ];
+        all.iter().for_each(|it| encode(it, &mut bytes));
+        let frames = [31, 32, 33, 34, 35].map(|kind| [1, 0, 0, 0, kind]);
+        assert_eq!(bytes.concat(), frames.concat());
     }
 
     #[test]

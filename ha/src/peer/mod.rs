@@ -178,6 +178,22 @@ pub enum Message {
     Counted,
     /// The voter set is about to change: the replica is to leave, and to join again on the next [`Hello`].
     StepOut,
+    /// The sender's address refuses connections while it is passive. Sent in reply to a [`Message::Level`] from
+    /// [`Level::THIRD`] on, which the next four need too.
+    #[doc(hidden)]
+    ClosesPort,
+    /// The replica's place is not free for the receiver, which is to wait as a spare.
+    #[doc(hidden)]
+    Spare,
+    /// Reply to [`Spare`](Self::Spare): the sender has given up its join, its merge and its right to take over.
+    #[doc(hidden)]
+    Waits,
+    /// The spare has a tail to merge.
+    #[doc(hidden)]
+    HasTail,
+    /// The spare is to join on the next [`Hello`].
+    #[doc(hidden)]
+    Vacancy,
     /// A heartbeat, which may request a lease.
     Beat {
         /// Repeated in the reply.

@@ -629,6 +629,7 @@ impl Walk {
             Order::Tell(HaEvent::Integrity(event)) => {
                 panic!("no data is lost, yet {side} reports {event:?}")
             }
+            Order::Listen(_) => unreachable!("these brokers close no port"),
             Order::Cease | Order::Mute | Order::Unmute | Order::Tell(_) => {}
             Order::StartAgain => self.again(side),
             Order::Stop => {

@@ -14,7 +14,7 @@ use hind_engine::storage::request::{
 };
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
-use hind_ha::pair::HaEvent;
+use hind_ha::pair::{HaEvent, PairOptions};
 use hind_ha::peer::PeerRequest;
 use hind_ha::shared_store::StoreRequest;
 use hind_ha::{ClusteredSettings, Node, Seed, Settings};
@@ -27,6 +27,7 @@ use hind_model::message::properties::{PropertiesBuilder, Value};
 use hind_model::message::{Body, Kind, Message};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::scenarios::large_files::{LargeFiles, part, patch};
 
@@ -34,6 +35,9 @@ use crate::scenarios::large_files::{LargeFiles, part, patch};
 pub(crate) struct Broker {
     pub(crate) node: Node,
     pub(crate) settings: ClusteredSettings,
+    options: PairOptions,
+    /// The seed of its first run.
+    seed: Seed,
     pub(crate) now: Now,
     pub(crate) files: BTreeMap<Segment, Vec<u8>>,
     pub(crate) state: Option<Bytes>,
@@ -73,6 +77,8 @@ pub(crate) struct Broker {
     pub(crate) ha_events: Vec<HaEvent>,
     /// What it wants done about the lock of its store.
     pub(crate) store: Vec<StoreRequest>,
+    /// The latest topology for clients.
+    pub(crate) topology: Option<Topology>,
     pub(crate) tickets: u64,
 }
 
@@ -87,10 +93,22 @@ impl Broker {
 
     /// Starts, whatever comes of it.
     pub(crate) fn come_up(settings: impl Into<ClusteredSettings>) -> Self {
+        Self::come_up_as(0, settings, PairOptions::default())
+    }
+
+    /// The same for one of several brokers with equal settings.
+    pub(crate) fn come_up_as(
+        number: u8,
+        settings: impl Into<ClusteredSettings>,
+        options: PairOptions,
+    ) -> Self {
         let settings = settings.into();
+        let seed = Seed(seed(&settings).0 | u128::from(number) << 120);
         let mut broker = Self {
-            node: Node::clustered(settings.clone(), seed(&settings)),
+            node: Node::clustered(settings.clone(), seed).with_pair_options(options),
             settings,
+            options,
+            seed,
             now: Now {
                 monotonic: Instant::from_nanos(1),
                 wall: 1_000_000,
@@ -119,6 +137,7 @@ impl Broker {
             peers: Vec::new(),
             ha_events: Vec::new(),
             store: Vec::new(),
+            topology: None,
             tickets: 0,
         };
         broker.input(Input::Start);
@@ -148,8 +167,8 @@ impl Broker {
         self.ha_events.clear();
         self.store.clear();
         self.runs += 1;
-        let Seed(first) = seed(&self.settings);
-        self.node = Node::clustered(self.settings.clone(), Seed(first + (self.runs << 65) + 1));
+        let seed = Seed(self.seed.0 + (self.runs << 65) + 1);
+        self.node = Node::clustered(self.settings.clone(), seed).with_pair_options(self.options);
         self.waiting.clear();
         self.events.clear();
         self.host_commands.clear();
@@ -191,6 +210,7 @@ impl Broker {
         self.peers.append(&mut effects.peers);
         self.ha_events.append(&mut effects.turnings);
         self.store.append(&mut effects.store);
+        self.topology = effects.topology.or(self.topology.take());
         if self.is_checked {
             self.node.engine().state().check();
         }

@@ -59,6 +59,7 @@ mod routing;
 mod scale_down;
 mod session_control;
 mod session_end;
+mod sets;
 mod shared_store;
 mod shared_subscriptions;
 mod slow_consumers;
