@@ -37,7 +37,7 @@ fn may_have_successor(other: &Hello, view: &View<'_>) -> bool {
     let latest = pairs.find(|in_sync| in_sync.len() > 1);
     let is_spare = latest.is_some_and(|it| !it.contains(&view.state.broker_id));
     // It has given up its files to copy an active broker's. After the loss of its disk it would know no epoch.
-    let has_cleared = other.history.is_empty() && other.epoch > view.state.epoch;
+    let has_cleared = other.history.is_empty() && other.epoch > 0;
     is_spare || has_cleared || Pair::is_replaced_by(other, view)
 }
 
