@@ -32,12 +32,13 @@ fn copy_rank(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Optio
 }
 
 /// R6: whether both brokers may be `OUT` because a third one serves, and not because data was lost.
-fn may_have_successor(other: &Hello, view: &View<'_>) -> bool {
+fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bool {
     let mut pairs = view.state.history.iter().rev().map(|it| &it.in_sync);
     let latest = pairs.find(|in_sync| in_sync.len() > 1);
     let is_spare = latest.is_some_and(|it| !it.contains(&view.state.broker_id));
-    // It has given up its files to copy an active broker's. After the loss of its disk it would know no epoch.
-    let has_cleared = other.history.is_empty() && other.epoch > 0;
+    // It has given up its files for an active broker that this one does not know. An arbiter would name one of this epoch.
+    let has_cleared = other.history.is_empty()
+        && other.epoch >= view.state.epoch.saturating_add(is_arbitrated.into());
     is_spare || has_cleared || Pair::is_replaced_by(other, view)
 }
 
@@ -101,7 +102,7 @@ impl Pair {
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
         let may_serve = !view.state.is_new()
-            && !may_have_successor(hello, view)
+            && !may_have_successor(hello, self.is_arbitrated(), view)
             && self.damage.is_none()
             && hello.role == PeerRole::Idle
             && self.may_ask(hello, view);

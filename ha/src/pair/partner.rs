@@ -36,7 +36,8 @@ impl Election {
 
     /// R2: whether this history shows that a third broker has replaced the candidate.
     fn is_overtaken_in(self, history: &[HistoryEntry]) -> bool {
-        let later = history.iter().filter(|it| it.branch.epoch > self.epoch);
+        // A count-in keeps the epoch.
+        let later = history.iter().filter(|it| it.branch.epoch >= self.epoch);
         let mut members = later.flat_map(|it| &it.in_sync);
         members.any(|it| !self.members.contains(it))
     }
