@@ -2,7 +2,7 @@
 //! Which of the linked brokers a passive broker deals with, and whose consent counts in an election.
 //! `docs/internals/ha-protocol.md`, R1, R2 and R4.
 
-use hind_engine::storage::Level;
+use hind_engine::storage::{Branch, Level};
 
 use super::order::View;
 use super::{Pair, Role};
@@ -19,7 +19,7 @@ pub(super) fn last_peer(broker: BrokerId, history: &[HistoryEntry]) -> Option<Br
 #[derive(Clone, Copy, Debug)]
 struct Election {
     /// The last epoch in the candidate's history that names another broker.
-    epoch: u64,
+    branch: Branch,
     /// The two brokers, and the candidate's last peer, which may be the second under an earlier id.
     members: [BrokerId; 3],
 }
@@ -29,15 +29,16 @@ impl Election {
         let last_peer = last_peer(candidate, history).unwrap_or(other);
         let shared = history.iter().rfind(|it| it.in_sync.contains(&last_peer));
         Self {
-            epoch: shared.map_or(0, |it| it.branch.epoch),
+            branch: shared.map(|it| it.branch).unwrap_or_default(),
             members: [candidate, other, last_peer],
         }
     }
 
     /// R2: whether this history shows that a third broker has replaced the candidate.
     fn is_overtaken_in(self, history: &[HistoryEntry]) -> bool {
-        // A count-in keeps the epoch.
-        let later = history.iter().filter(|it| it.branch.epoch >= self.epoch);
+        // A count-in keeps the epoch. Another holder's epoch of the same number is the other side of a split brain.
+        let is_later = |it: Branch| it == self.branch || it.epoch > self.branch.epoch;
+        let later = history.iter().filter(|it| is_later(it.branch));
         let mut members = later.flat_map(|it| &it.in_sync);
         members.any(|it| !self.members.contains(it))
     }

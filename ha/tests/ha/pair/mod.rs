@@ -70,9 +70,9 @@ const CATCHING: &[(Flaw, u64)] = &[
     (Flaw::LeaveOutEarly, 394),
     (Flaw::LeaseFromReply, 299),
     (Flaw::LeaseNoDrift, 84),
-    (Flaw::AsideEarlyDelete, 50),
-    (Flaw::DedupWithoutHolder, 798),
-    (Flaw::MergeNoDedup, 50),
+    (Flaw::AsideEarlyDelete, 283),
+    (Flaw::DedupWithoutHolder, 2137),
+    (Flaw::MergeNoDedup, 444),
     (Flaw::ClaimIgnoresGrant, 142),
     (Flaw::WitnessNoGrace, 154),
 ];
