@@ -235,13 +235,19 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
     let (Some(member), Some(_)) = (&options.voted_for, &options.journal) else {
         return;
     };
-    let options = VoteServerOptions {
+    let file = VoteServerOptions {
         path: options.directories.journal.join("votes.state"),
         member: Some(member.clone()),
     };
-    match VoteServer::open(options, context.clock) {
-        // Called once for each broker, so the cell is empty.
-        Ok(vote_server) => drop(context.vote_server.set(Arc::new(vote_server))),
+    match VoteServer::open(file, context.clock) {
+        Ok(mut vote_server) => {
+            if let Some(address) = options.dialer.own_address() {
+                let topology = context.turn.watch_topology();
+                vote_server = vote_server.of_broker(Arc::clone(address), topology);
+            }
+            // Called once for each broker, so the cell is empty.
+            drop(context.vote_server.set(Arc::new(vote_server)));
+        }
         Err(error) => {
             server::VOTE_SERVER_FAILED.log(format!(
                 "Cannot open the vote state: {error}. This broker serves clients, but does not vote on other pairs; check \

@@ -122,8 +122,10 @@ impl Supervisor {
         }
         let arbiter = options.arbiter.as_ref();
         Self {
-            arbiter: arbiter
-                .map(|arbiter| ArbiterClient::open(arbiter, &options.dialer, &context.turn)),
+            arbiter: arbiter.map(|it| {
+                let vote_server = context.vote_server.get();
+                ArbiterClient::open_beside(it, &options.dialer, &context.turn, vote_server)
+            }),
             acceptors: Acceptors::new(acceptors, &context, &connections),
             binding: None,
             coordinators: Coordinators::default(),

@@ -19,6 +19,9 @@ const MEMBERS_MAX: usize = 1_000;
 /// The limit on the texts about one node, which is sent to every client that subscribes to the topology.
 const MEMBER_BYTES_MAX: usize = 16 << 10;
 
+/// The node id that release 0.2.0 announces for a broker that has none yet.
+const NIL_ID: &str = "00000000-0000-0000-0000-000000000000";
+
 /// The other nodes of the cluster by node id, and the addresses to which the host reports a link of its own.
 ///
 /// *Invariant*: an update that is not newer than the known one changes nothing, even for a node that has left, because
@@ -35,7 +38,7 @@ impl Members {
     /// Applies an update, and returns whether it was new. A backup's update about itself keeps the active broker's
     /// address.
     pub fn update(&mut self, mut update: Member) -> bool {
-        if text_bytes(&update) > MEMBER_BYTES_MAX {
+        if text_bytes(&update) > MEMBER_BYTES_MAX || !names_node(&update.node_id) {
             return false;
         }
         if self.nodes.len() >= MEMBERS_MAX && !self.nodes.contains_key(&update.node_id) {
@@ -95,6 +98,10 @@ fn text_bytes(member: &Member) -> usize {
     member.node_id.len() + optional
 }
 
+fn names_node(node_id: &str) -> bool {
+    !node_id.is_empty() && node_id != NIL_ID
+}
+
 fn has_left(member: &Member) -> bool {
     member.active.is_none() && member.backup.is_none()
 }
@@ -123,6 +130,18 @@ mod tests {
         assert!(!members.update(member(6, Some("a:1"), None)), "heard late");
         assert!(members.update(member(8, Some("a:1"), None)), "it is back");
         assert_eq!(*members.present(), [member(8, Some("a:1"), None)]);
+    }
+
+    #[test]
+    fn an_update_without_a_node_id_is_ignored() {
+        let mut members = Members::default();
+        for node_id in [crate::identity::NodeId([0; 16]).to_string(), String::new()] {
+            assert!(!members.update(Member {
+                node_id: node_id.into(),
+                ..member(1, None, Some("b:1"))
+            }));
+        }
+        assert!(members.present().is_empty());
     }
 
     #[test]

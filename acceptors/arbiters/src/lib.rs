@@ -12,6 +12,7 @@ mod http_agent;
 pub mod kubernetes;
 mod lease;
 mod lock;
+mod voter_link;
 mod voter_set;
 mod voters;
 pub mod witness;
@@ -33,9 +34,11 @@ pub use crate::voter_set::VoterSearch;
 pub use coordinator::{CoordinatorOptions, Coordinators};
 use hind_connections::connector::dialer::Dialer;
 use hind_connections::runtime::turn::Turn;
+use hind_connections::vote_server::VoteServer;
 use hind_system::entropy;
 pub use lock::LockOptions;
 use lock::Manager;
+use voter_link::Access;
 
 #[doc(hidden)]
 pub use crate::compat::arbiter::*;
@@ -81,15 +84,18 @@ enum Backend {
 }
 
 impl Backend {
-    fn to(options: &ArbiterOptions, dialer: &Dialer) -> Self {
-        let voters = |client| Self::Voters(Box::new(client));
+    fn to(
+        options: &ArbiterOptions,
+        dialer: &Dialer,
+        vote_server: Option<&Arc<VoteServer>>,
+    ) -> Self {
+        let voters = |member, addresses| {
+            let access = Access::new(member, dialer, vote_server);
+            Self::Voters(Box::new(voters::Client::new(access, addresses)))
+        };
         match options {
-            ArbiterOptions::Voters { seats, member } => {
-                voters(voters::Client::new(member, Some(seats), dialer))
-            }
-            ArbiterOptions::Cluster(search) => {
-                voters(voters::Client::new(&search.member, None, dialer))
-            }
+            ArbiterOptions::Voters { seats, member } => voters(member, Some(seats)),
+            ArbiterOptions::Cluster(search) => voters(&search.member, None),
             ArbiterOptions::Lock(options) => Self::Lock(Box::new(Manager::new(options))),
         }
     }
@@ -122,7 +128,7 @@ pub fn read_register(
         question: Question::Read,
     };
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let answer = runtime.block_on(async { Backend::to(options, dialer).ask(asked).await });
+    let answer = runtime.block_on(async { Backend::to(options, dialer, None).ask(asked).await });
     // A request that timed out may still block a thread.
     runtime.shutdown_background();
     Ok(answer.filter(|answer| *answer != Answer::Unknown))
@@ -131,10 +137,22 @@ pub fn read_register(
 impl ArbiterClient {
     /// Starts the client. Every answer goes to `turn`. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
+        Self::open_beside(options, dialer, turn, None)
+    }
+
+    /// As [`open`](Self::open), in a broker whose vote server gives its own vote and those that were offered to it.
+    #[doc(hidden)]
+    pub fn open_beside(
+        options: &ArbiterOptions,
+        dialer: &Dialer,
+        turn: &Arc<Turn>,
+        vote_server: Option<&Arc<VoteServer>>,
+    ) -> Self {
         if let ArbiterOptions::Cluster(search) = options {
-            voter_set::start(search.clone(), dialer.clone(), turn);
+            let access = Access::new(&search.member, dialer, vote_server);
+            voter_set::start(search.enough, access, turn);
         }
-        let backend = Backend::to(options, dialer);
+        let backend = Backend::to(options, dialer, vote_server);
         // Bounded by the node, which sends a request only after the last was answered.
         let (questions, asked) = mpsc::unbounded_channel();
         tokio::spawn(run_requests(backend, asked, Arc::downgrade(turn)));

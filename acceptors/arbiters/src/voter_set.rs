@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use hind_connections::connector::dialer::Dialer;
 use hind_connections::runtime::turn::Turn;
+use hind_connections::vote_server::brokers;
 use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::input::Input;
 use hind_ha::peer::codec::Greeting;
@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::VOTE_TIMEOUT;
-use super::voters::VoterLink;
+use super::voter_link::{Access, VoterLink};
 
 /// The topology must be unchanged for this long, so that a cluster that is starting is not polled too early.
 const SETTLED: Duration = Duration::from_secs(3);
@@ -37,14 +37,14 @@ pub struct VoterSearch {
 }
 
 /// Starts the search, which runs whenever this broker is active.
-pub(super) fn start(options: VoterSearch, dialer: Dialer, turn: &Arc<Turn>) {
+pub(super) fn start(enough: Option<usize>, access: Access, turn: &Arc<Turn>) {
     let topology = turn.watch_topology();
-    tokio::spawn(search(options, dialer, topology, Arc::downgrade(turn)));
+    tokio::spawn(search(enough, access, topology, Arc::downgrade(turn)));
 }
 
 async fn search(
-    options: VoterSearch,
-    dialer: Dialer,
+    enough: Option<usize>,
+    access: Access,
     mut topology: watch::Receiver<Option<Arc<Topology>>>,
     turn: Weak<Turn>,
 ) {
@@ -53,32 +53,21 @@ async fn search(
         let Ok(brokers) = topology.wait_for(serves).await.map(|it| brokers(&it)) else {
             return;
         };
-        let Some(enough) = options.enough else {
+        let Some(enough) = enough else {
             return report(&turn, None);
         };
         let is_new = |it: &Option<Arc<Topology>>| self::brokers(it) != brokers;
         if timeout(SETTLED, topology.wait_for(is_new)).await.is_ok() {
             continue;
         }
-        let voters = ask(&brokers, &options.member, &dialer).await;
+        let voters = ask(&brokers, &access).await;
         report(&turn, Some((voters, enough)));
         let _ = timeout(AGAIN, topology.wait_for(is_new)).await;
     }
 }
 
-/// The addresses of the cluster's brokers, including this pair's.
-fn brokers(topology: &Option<Arc<Topology>>) -> BTreeSet<String> {
-    let Some(topology) = topology else {
-        return BTreeSet::new();
-    };
-    let members = topology.members.iter();
-    let others = members.flat_map(|member| [&member.active, &member.backup]);
-    let all = others.chain([&topology.active, &topology.backup]);
-    all.flatten().map(|address| address.to_string()).collect()
-}
-
 /// The addresses that answer, sorted.
-async fn ask(brokers: &BTreeSet<String>, member: &Greeting, dialer: &Dialer) -> Vec<String> {
+async fn ask(brokers: &BTreeSet<String>, access: &Access) -> Vec<String> {
     let anonymous = Asker {
         node: NodeId([0; 16]),
         broker: BrokerId([0; 16]),
@@ -86,10 +75,11 @@ async fn ask(brokers: &BTreeSet<String>, member: &Greeting, dialer: &Dialer) -> 
     };
     let question = encode_question(1, anonymous, &Ask::Look);
     let mut asked = JoinSet::new();
-    for address in brokers {
+    let brokers = Vec::from_iter(brokers.iter().cloned());
+    for (index, address) in brokers.iter().enumerate() {
         let (address, question) = (address.clone(), question.clone());
-        let mut link = VoterLink::new(0, &address, member, dialer);
-        let resolver = dialer.resolver().clone();
+        let mut link = VoterLink::new(index, &brokers, access);
+        let resolver = access.dialer.resolver().clone();
         asked.spawn(async move {
             resolver
                 .resolve_some(std::slice::from_ref(&address), 1)

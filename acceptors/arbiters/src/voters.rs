@@ -1,32 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The client of a witness or a set of voters, with a persistent connection to each.
 
-use std::io;
-use std::pin::Pin;
-use std::task::{Context, Waker};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use hind_connections::connector::dialer::Dialer;
-use hind_connections::socket::Socket;
+use bytes::Bytes;
 use hind_ha::arbiter::{Answer, Asked, Question};
-use hind_ha::peer::codec::Greeting;
-use hind_ha::quorum::codec::{decode_reply, encode_question, greeting, take_frame};
+use hind_ha::quorum::codec::encode_question;
 use hind_ha::quorum::proposer::{Next, Proposer};
 use hind_ha::quorum::voter::{Asker, Reply};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::VOTE_TIMEOUT;
+use super::voter_link::{Access, VoterLink};
 
 /// How long a hand-over waits for the remaining voters after a majority has answered.
 const LINGER: Duration = Duration::from_millis(100);
 
 /// Sends a request to all voters, and combines their replies into one answer.
 pub(super) struct Client {
-    member: Greeting,
-    dialer: Dialer,
+    access: Access,
     /// The configured voters, which override those of the request.
     fixed: Option<Vec<String>>,
     /// The connections for the last request, with the version of their voter set.
@@ -54,14 +47,13 @@ type VoterReply = (usize, u64, Option<Reply>);
 
 impl Client {
     /// A client of these voters; with `None`, of those that each request names.
-    pub fn new(member: &Greeting, addresses: Option<&Vec<String>>, dialer: &Dialer) -> Self {
+    pub fn new(access: Access, addresses: Option<&Vec<String>>) -> Self {
         // A backup may ask for the first time at a failover, which should not depend on the resolver.
         for address in addresses.into_iter().flatten() {
-            dialer.resolver().prefetch(address);
+            access.dialer.resolver().prefetch(address);
         }
         Self {
-            member: member.clone(),
-            dialer: dialer.clone(),
+            access,
             fixed: addresses.cloned(),
             last_session: None,
         }
@@ -73,24 +65,27 @@ impl Client {
         self.last_session.take_if(|(known, _)| *known != version);
         let addresses = self.fixed.as_ref().unwrap_or(&asked.electorate.seats);
         let majority = hind_ha::quorum::majority(addresses.len());
-        self.dialer
-            .resolver()
-            .resolve_some(addresses, majority)
-            .await;
-        let begin = || (version, Session::new(addresses, &self.member, &self.dialer));
+        let resolver = self.access.dialer.resolver();
+        resolver.resolve_some(addresses, majority).await;
+        let begin = || (version, Session::new(addresses, &self.access));
         let (_, session) = self.last_session.get_or_insert_with(begin);
         timeout(VOTE_TIMEOUT, session.ask(asked)).await.ok()?
     }
 }
 
 impl Session {
-    fn new(addresses: &[String], member: &Greeting, dialer: &Dialer) -> Self {
+    fn new(addresses: &[String], access: &Access) -> Self {
         let question = watch::Sender::new((0, Bytes::new()));
         // Bounded by the steps: each voter replies once to each.
         let (sender, replies) = mpsc::unbounded_channel();
-        for (number, address) in addresses.iter().enumerate() {
-            let link = VoterLink::new(number, address, member, dialer);
-            tokio::spawn(link.run(question.subscribe(), sender.clone()));
+        for number in 0..addresses.len() {
+            let link = VoterLink::new(number, addresses, access);
+            tokio::spawn(send_steps(
+                number,
+                link,
+                question.subscribe(),
+                sender.clone(),
+            ));
         }
         Self {
             voters: Proposer::new(addresses.len()),
@@ -144,77 +139,18 @@ impl Session {
     }
 }
 
-/// The connection to one voter.
-pub(super) struct VoterLink {
+/// Sends the latest step to one voter whenever it changes, until the session is dropped.
+async fn send_steps(
     number: usize,
-    address: String,
-    greeting: Bytes,
-    dialer: Dialer,
-    /// Taken during a request, so that a cancelled request closes the connection.
-    socket: Option<Socket>,
-}
-
-impl VoterLink {
-    pub fn new(number: usize, address: &str, member: &Greeting, dialer: &Dialer) -> Self {
-        Self {
-            number,
-            address: address.to_owned(),
-            greeting: greeting(member),
-            dialer: dialer.clone(),
-            socket: None,
+    mut link: VoterLink,
+    mut question: watch::Receiver<Step>,
+    sender: mpsc::UnboundedSender<VoterReply>,
+) {
+    while question.changed().await.is_ok() {
+        let (step, question) = question.borrow_and_update().clone();
+        let reply = timeout(VOTE_TIMEOUT, link.ask(step, &question)).await;
+        if sender.send((number, step, reply.ok().flatten())).is_err() {
+            return;
         }
     }
-
-    /// Sends the latest step whenever it changes, until the session is dropped.
-    async fn run(
-        mut self,
-        mut question: watch::Receiver<Step>,
-        sender: mpsc::UnboundedSender<VoterReply>,
-    ) {
-        while question.changed().await.is_ok() {
-            let (step, question) = question.borrow_and_update().clone();
-            let reply = timeout(VOTE_TIMEOUT, self.ask(step, &question)).await;
-            if sender
-                .send((self.number, step, reply.ok().flatten()))
-                .is_err()
-            {
-                return;
-            }
-        }
-    }
-
-    /// `None`: it does not answer, or does not vote.
-    pub async fn ask(&mut self, step: u64, question: &[u8]) -> Option<Reply> {
-        let mut socket = match self.socket.take().and_then(open) {
-            Some(socket) => socket,
-            None => self.connect().await.ok()?,
-        };
-        socket.write_all(question).await.ok()?;
-        socket.flush().await.ok()?;
-        let mut read = BytesMut::new();
-        let (of, reply) = loop {
-            if let Some(fields) = take_frame(&mut read).ok()? {
-                break decode_reply(&fields)?;
-            }
-            if socket.read_buf(&mut read).await.ok()? == 0 {
-                return None;
-            }
-        };
-        self.socket = Some(socket);
-        (of == step).then_some(reply)
-    }
-
-    async fn connect(&self) -> io::Result<Socket> {
-        let mut socket = self.dialer.connect(&self.address).await?;
-        socket.write_all(&self.greeting).await?;
-        Ok(socket)
-    }
-}
-
-/// The connection, if it is still open. A voter sends nothing unasked, so any input means that it has closed.
-fn open(mut socket: Socket) -> Option<Socket> {
-    let mut byte = [0; 1];
-    let cx = &mut Context::from_waker(Waker::noop());
-    let read = Pin::new(&mut socket).poll_read(cx, &mut ReadBuf::new(&mut byte));
-    read.is_pending().then_some(socket)
 }

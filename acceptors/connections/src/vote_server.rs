@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The vote server of a broker or witness: its [`Voter`], the file with its state, and its connections.
 //!
-//! A vote is synced to disk before it is answered.
+//! A vote is synced to disk before it is answered. A voter with closed ports [offers](VoteServer::offer) its vote to the
+//! vote servers of the others, which use it for their own broker and forward the questions of further ones.
+
+mod frames;
+mod offering;
+mod offers;
+mod own_address;
 
 use std::fs;
 use std::io;
@@ -13,17 +19,22 @@ use bytes::{Bytes, BytesMut};
 use hind_disk::atomic_file::replace;
 use hind_ha::identity::NodeId;
 use hind_ha::peer::codec::Greeting;
-use hind_ha::quorum::codec::{
-    decode_file, decode_question, encode_file, encode_reply, take_frame, take_greeting,
-};
+use hind_ha::quorum::codec::{decode_file, decode_question, encode_file, encode_reply};
+use hind_ha::quorum::offer::{Purpose, fields_of, frame_of, take_greeting};
 use hind_ha::quorum::voter::{Vote, Voter};
 use hind_logging::catalogue::arbiters;
+use hind_model::topology::Topology;
 use hind_system::clock::Clock;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 use crate::socket::Socket;
+pub use frames::Frames;
+pub use offers::Offer;
+use offers::Offers;
+use own_address::OwnAddress;
+pub use own_address::brokers;
 
 /// The idle timeout of a connection. An active broker asks twice a second, a passive one once.
 const IDLE: Duration = Duration::from_secs(60);
@@ -48,6 +59,9 @@ pub struct VoteServer {
     /// `None`: the disk has failed, and what is on it is not known any more.
     voter: Mutex<Option<Voter>>,
     connection_permits: Arc<Semaphore>,
+    /// `None` in a witness, and in a broker without a cluster connection.
+    own: Option<Arc<OwnAddress>>,
+    offers: Offers,
 }
 
 impl VoteServer {
@@ -62,7 +76,40 @@ impl VoteServer {
             clock,
             voter: Mutex::new(Some(voter)),
             connection_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            own: None,
+            offers: Offers::default(),
         })
+    }
+
+    /// Makes this the vote server of the broker that voter sets name by `address`.
+    #[must_use]
+    pub fn of_broker(
+        mut self,
+        address: Arc<str>,
+        topology: watch::Receiver<Option<Arc<Topology>>>,
+    ) -> Self {
+        self.own = Some(Arc::new(OwnAddress::new(address, topology)));
+        self
+    }
+
+    /// Whether `address` names this voter.
+    pub fn is_own(&self, address: &str) -> bool {
+        self.own.as_ref().is_some_and(|it| *it.address == *address)
+    }
+
+    /// Answers the fields of a question with those of this voter's answer, if it gives one. May be cancelled.
+    pub async fn ask_own(self: &Arc<Self>, question: Bytes) -> Option<Bytes> {
+        let server = Arc::clone(self);
+        let answer = tokio::spawn(async move {
+            let answer = server.answer(&question).await;
+            answer.inspect_err(log_not_stored).ok()?
+        });
+        Some(fields_of(&answer.await.ok()??))
+    }
+
+    /// The connection on which the voter with this address answers, if it has made an offer.
+    pub fn offer_of(&self, address: &str) -> Option<Offer> {
+        self.offers.find(address)
     }
 
     /// Serves one connection until it ends; `read` holds the bytes received so far. Must not be cancelled, or two tasks
@@ -70,53 +117,70 @@ impl VoteServer {
     ///
     /// # Errors
     /// The state cannot be written. No request is answered from then on.
-    pub async fn admit(&self, mut socket: Socket, mut read: BytesMut) -> io::Result<()> {
+    pub async fn admit(&self, socket: Socket, read: BytesMut) -> io::Result<()> {
         let Ok(_permit) = self.connection_permits.try_acquire() else {
             return Ok(());
         };
-        if !self.is_welcome(&mut socket, &mut read).await {
-            return Ok(());
-        }
-        loop {
-            let fields = match take_frame(&mut read) {
-                Ok(Some(fields)) => fields,
-                Ok(None) if more(&mut socket, &mut read).await.is_some() => continue,
-                // An oversized frame closes the connection: nothing more of it is buffered.
-                Ok(None) | Err(_) => return Ok(()),
-            };
-            let Some(answer) = self.answer(&fields).await? else {
-                return Ok(());
-            };
-            if socket.write_all(&answer).await.is_err() || socket.flush().await.is_err() {
-                return Ok(());
+        let mut frames = Frames { socket, read };
+        match self.welcome(&mut frames).await {
+            Some(Purpose::Ask) => self.answer_all(frames).await?,
+            Some(Purpose::Offer { address, run }) if !self.is_own(&address) => {
+                let brokers = || self.brokers();
+                self.offers.serve(frames, (address, run), brokers).await;
             }
+            Some(Purpose::Forward(address)) => {
+                self.forward_all(frames, &address).await;
+            }
+            Some(Purpose::Offer { .. }) | None => {}
         }
+        Ok(())
     }
 
     /// As [`admit`](Self::admit), in a broker, which goes on without its vote.
     pub async fn vote(self: Arc<Self>, socket: Socket, read: BytesMut) {
         if let Err(error) = self.admit(socket, read).await {
-            arbiters::VOTE_NOT_STORED.log(format!(
-                "Cannot write vote state {error}. This broker no longer votes on other pairs; check the disk, then \
-                 restart it."
-            ));
+            log_not_stored(&error);
         }
     }
 
-    async fn is_welcome(&self, socket: &mut Socket, read: &mut BytesMut) -> bool {
+    fn brokers(&self) -> Vec<String> {
+        let all = self.own.iter();
+        all.flat_map(|it| brokers(&it.topology.borrow())).collect()
+    }
+
+    async fn answer_all(&self, mut frames: Frames) -> io::Result<()> {
+        while let Ok(Some(question)) = timeout(IDLE, frames.receive()).await
+            && let Some(answer) = self.answer(&question).await?
+            && frames.send(&answer).await.is_some()
+        {}
+        Ok(())
+    }
+
+    /// Passes questions to the voter with this address, as long as it has an offer here and answers.
+    async fn forward_all(&self, mut frames: Frames, address: &str) -> Option<()> {
+        self.offer_of(address)?;
+        let mut answer = Bytes::new();
+        loop {
+            let output = frame_of(&answer);
+            let question = timeout(IDLE, frames.exchange(&output)).await.ok()??;
+            decode_question(&question)?;
+            answer = self.offer_of(address)?.ask(question).await?;
+        }
+    }
+
+    /// Reads the greeting; `None` if there is none, or its credentials are wrong.
+    async fn welcome(&self, frames: &mut Frames) -> Option<Purpose> {
         let greeting = async {
             // A broken socket fails at the first read.
-            let _ = socket.tcp().set_nodelay(true);
+            let _ = frames.socket.tcp().set_nodelay(true);
             loop {
-                if let Some(member) = take_greeting(read).ok()? {
-                    return Some(member);
+                if let Some(greeting) = take_greeting(&mut frames.read).ok()? {
+                    return Some(greeting);
                 }
-                more(socket, read).await?;
+                frames.read_more().await?;
             }
         };
-        let Ok(Some(member)) = tokio::time::timeout(GREETING, greeting).await else {
-            return false;
-        };
+        let (member, purpose) = timeout(GREETING, greeting).await.ok()??;
         let is_welcome = self
             .options
             .member
@@ -126,16 +190,19 @@ impl VoteServer {
             arbiters::VOTE_CREDENTIALS_WRONG.log(format!(
                 "Refused a vote request from {} as user {:?}: wrong cluster credentials. Use the same cluster user and \
                  password on the pair and on its voters.",
-                socket.remote(), member.user
+                frames.socket.remote(), member.user
             ));
         }
-        is_welcome
+        is_welcome.then_some(purpose)
     }
 
     async fn answer(&self, fields: &[u8]) -> io::Result<Option<Bytes>> {
         let Some((number, asker, ask)) = decode_question(fields) else {
             return Ok(None);
         };
+        if self.own.as_ref().is_some_and(|it| it.is_shared()) {
+            return Ok(None);
+        }
         let mut guard = self.voter.lock().await;
         let Some(voter) = guard.as_mut() else {
             return Ok(None);
@@ -155,9 +222,10 @@ impl VoteServer {
     }
 }
 
-async fn more(socket: &mut Socket, input: &mut BytesMut) -> Option<()> {
-    let read = tokio::time::timeout(IDLE, socket.read_buf(input)).await;
-    (read.ok()?.ok()? > 0).then_some(())
+fn log_not_stored(error: &io::Error) {
+    arbiters::VOTE_NOT_STORED.log(format!(
+        "Cannot write vote state {error}. This broker no longer votes on other pairs; check the disk, then restart it."
+    ));
 }
 
 pub fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {

@@ -29,7 +29,7 @@ pub const MAGIC: &[u8; 8] = b"HINDVOTE";
 /// Version 1 had a single witness, with one register for all node ids.
 const VERSION: u32 = 2;
 /// The limit on the length of a frame.
-const LENGTH_MAX: usize = 4096;
+pub(super) const LENGTH_MAX: usize = 4096;
 
 /// The greeting that a broker sends to a voter.
 pub fn greeting(member: &Greeting) -> Bytes {
@@ -45,7 +45,7 @@ pub fn take_greeting(input: &mut BytesMut) -> Result<Option<Greeting>, Malformed
 }
 
 /// A frame around what `fields` writes.
-fn frame(fields: impl FnOnce(&mut BytesMut)) -> Bytes {
+pub(super) fn frame(fields: impl FnOnce(&mut BytesMut)) -> Bytes {
     let mut out = BytesMut::with_capacity(128);
     out.u32(0);
     fields(&mut out);

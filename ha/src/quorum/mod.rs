@@ -13,8 +13,11 @@
 //! | [`proposer`] | the ballots with which a broker reads or changes the register |
 //! | `voter_set` | which brokers of the cluster vote, and when that changes |
 //! | [`codec`] | the vote protocol and the voter's file |
+//! | `offer` | the part of the vote protocol for voters with closed ports |
 
 pub mod codec;
+#[doc(hidden)]
+pub mod offer;
 pub mod proposer;
 #[cfg(test)]
 mod sample;
