@@ -116,7 +116,7 @@ impl VoterLink {
     /// The connection to the first voter that confirms that it has the offer.
     async fn find_forwarder(&self) -> Option<Frames> {
         let mut attempts = JoinSet::new();
-        for other in self.others.iter().cloned() {
+        for other in self.others.clone() {
             let (access, purpose) = (self.access.clone(), Purpose::Forward(self.address.clone()));
             attempts.spawn(async move {
                 let mut frames = access.connect(&other, &purpose).await?;
