@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use hind_connections::acceptor::options::WhilePassive;
 use hind_connections::acceptor::tls;
 use hind_connections::connection::SharedContext;
 use hind_connections::connection::reattach::Names;
@@ -24,7 +25,7 @@ use hind_logging::line::Line;
 use hind_logging::lines;
 use hind_logging::quota::Quota;
 use hind_startup::disks::{Disks, failing, prepare};
-use hind_startup::options::BrokerOptions;
+use hind_startup::options::{BrokerOptions, Protocol};
 use hind_system::allocator;
 use hind_system::clock::Clock;
 use hind_system::signals::Signals;
@@ -93,6 +94,7 @@ impl Broker {
         if store.is_none() {
             disks.open(&options, &turn)?;
             open_vote_server(&options, &context);
+            offer_vote_while_passive(&options, &context);
         }
 
         let (address_sender, addresses) = watch::channel(Vec::new());
@@ -241,7 +243,7 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
     };
     match VoteServer::open(file, context.clock) {
         Ok(mut vote_server) => {
-            if let Some(address) = options.dialer.own_address() {
+            if let Some(address) = &context.turn.pair_address {
                 let topology = context.turn.watch_topology();
                 vote_server = vote_server.of_broker(Arc::clone(address), topology);
             }
@@ -254,6 +256,31 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
                  the file and restart the broker."
             ));
         }
+    }
+}
+
+/// If a Core port of a replicated broker is closed while it is passive, it connects to those that may need its vote.
+fn offer_vote_while_passive(options: &BrokerOptions, context: &SharedContext) {
+    let (Some(vote_server), Some(peers)) = (context.vote_server.get(), &options.peers) else {
+        return;
+    };
+    let closes = options.acceptors.iter().any(|acceptor| {
+        let has_core = acceptor
+            .protocols
+            .iter()
+            .any(|it| it.protocol == Protocol::Core);
+        has_core && acceptor.while_passive() == WhilePassive::Closed
+    });
+    if closes {
+        let offer = Arc::clone(vote_server).offer(options.dialer.clone(), peers.dial.clone());
+        let mut serves = context.serves.subscribe();
+        // A broker that has served becomes passive only by a new start.
+        tokio::spawn(async move {
+            tokio::select! {
+                () = offer => {}
+                _ = serves.wait_for(|serves| *serves) => {}
+            }
+        });
     }
 }
 

@@ -59,7 +59,7 @@ pub struct VoteServer {
     /// `None`: the disk has failed, and what is on it is not known any more.
     voter: Mutex<Option<Voter>>,
     connection_permits: Arc<Semaphore>,
-    /// `None` in a witness, and in a broker without a cluster connection.
+    /// `None` in a witness, and in a broker that belongs to no replicated pair.
     own: Option<Arc<OwnAddress>>,
     offers: Offers,
 }

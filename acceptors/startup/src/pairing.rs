@@ -242,9 +242,7 @@ pub fn dialer(settings: &Settings, folder: &Path) -> Result<Dialer, BadParameter
         named.insert(link.address.clone(), client);
     }
     let own = own_connector(settings).and_then(|own| named.get(&address(own)).cloned());
-    let dialer = Dialer::new(named, own.flatten()).in_folder(folder);
-    let of_pair = pair_settings(settings).map(|pair| pair.address);
-    Ok(dialer.with_own_address(of_pair.or_else(|| own_address(settings))))
+    Ok(Dialer::new(named, own.flatten()).in_folder(folder))
 }
 
 /// The connector by which others reach this broker.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use hind_logging::catalogue::security;
 use hind_model::topology::host_and_port;
@@ -32,8 +32,6 @@ struct Connectors {
     named: BTreeMap<String, Option<Client>>,
     /// The TLS client of the broker's own connector, used for addresses that no connector names.
     own: Option<Client>,
-    /// The address of the broker's own connector.
-    own_address: OnceLock<Arc<str>>,
     /// The TLS client for each set of parameters that has been used, so that it also applies to the backup of a bridge's
     /// target. Passwords in parameters may be masked, and only the configuration can read those.
     by_parameters: Mutex<BTreeMap<Vec<(String, String)>, Client>>,
@@ -70,22 +68,6 @@ impl Dialer {
     pub fn in_folder(self, folder: &Path) -> Self {
         *self.0.folder.lock() = folder.to_owned();
         self
-    }
-
-    /// Sets the address of the broker's own connector, unless it is set.
-    #[must_use]
-    #[doc(hidden)]
-    pub fn with_own_address(self, address: Option<Arc<str>>) -> Self {
-        if let Some(address) = address {
-            self.0.own_address.get_or_init(|| address);
-        }
-        self
-    }
-
-    /// The address (`host:port`) at which the cluster reaches this broker.
-    #[doc(hidden)]
-    pub fn own_address(&self) -> Option<&Arc<str>> {
-        self.0.own_address.get()
     }
 
     /// Whether any connector has TLS.
