@@ -25,7 +25,7 @@ from support.servers import Server, free_port
 from support.stomp_py import Client
 
 NIL_ID = "00000000-0000-0000-0000-000000000000"
-SPARE = "waits as a spare"
+SPARE = "Waiting as a spare"
 
 pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=55)]
 
