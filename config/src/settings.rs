@@ -27,7 +27,7 @@ use crate::broker::plugins::BrokerPlugins;
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
     address_settings, cluster_connections, diverts, forwarding, ha_policy, lone_pair, metrics,
-    network_check, plugins,
+    network_check, passive_note, plugins,
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
@@ -156,6 +156,7 @@ pub(crate) fn read(
     let network_check = network_check::read(core, &ha_policy, findings);
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
+    passive_note::note(&ha_policy, &acceptors, findings);
     let addresses = addresses::read(core, findings);
     let (rbac, is_for_messages) = core::rbac(core, findings);
     Settings {

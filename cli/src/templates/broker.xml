@@ -70,10 +70,11 @@
               amqpCredits: messages an AMQP producer may send ahead; they are topped up when amqpLowCredits are left.
               amqpDuplicateDetection: looks for duplicate ids in AMQP messages.
               amqpMinLargeMessageSize: from this many bytes on an AMQP message is kept in a file; -1 is never.
-              anycastPrefix, multicastPrefix: prefixes of addresses by which older clients name the routing type. -->
+              anycastPrefix, multicastPrefix: prefixes of addresses by which older clients name the routing type.
+              whilePassive: on the passive broker of a pair, the port is closed, or it listens and redirects clients. -->
 
          <!-- Every protocol. -->
-         <acceptor name="artemis">tcp://@{artemis-address}?tcpSendBufferSize=1048576;tcpReceiveBufferSize=1048576;amqpMinLargeMessageSize=102400;protocols=CORE,AMQP,STOMP,HORNETQ,MQTT,OPENWIRE;useEpoll=true;amqpCredits=1000;amqpLowCredits=300;amqpDuplicateDetection=true;supportAdvisory=@{support-advisory};suppressInternalManagementObjects=@{suppress-internal}</acceptor>
+         <acceptor name="artemis">tcp://@{artemis-address}?tcpSendBufferSize=1048576;tcpReceiveBufferSize=1048576;amqpMinLargeMessageSize=102400;protocols=CORE,AMQP,STOMP,HORNETQ,MQTT,OPENWIRE;useEpoll=true;amqpCredits=1000;amqpLowCredits=300;amqpDuplicateDetection=true;supportAdvisory=@{support-advisory};suppressInternalManagementObjects=@{suppress-internal}@{while-passive}</acceptor>
 
 @{acceptors}
       </acceptors>

@@ -120,6 +120,30 @@ fn the_launcher_runs_hind_and_keeps_its_mode_owner_and_a_backup() {
 }
 
 #[test]
+fn the_report_and_check_config_say_once_what_a_pair_without_while_passive_costs() {
+    let advice = "Add whilePassive=closed";
+    let pair = "--shared-store --host 127.0.0.1 --cluster-user u --cluster-password p";
+    for (parameter, count) in [
+        ("", 1),
+        (";whilePassive=closed", 0),
+        (";whilePassive=redirect", 0),
+    ] {
+        let place = old_instance(&pair.split(' ').collect::<Vec<_>>(), "", "");
+        let xml = place.read("i/etc/broker.xml");
+        let xml = xml.replace(";whilePassive=closed", parameter);
+        place.write("i/etc/broker.xml", &xml);
+        let report = upgrade(&place, &[]);
+        let checked = place.artemis(&["check", "config", "--strict"]);
+        assert_eq!(checked.status, 0, "{checked:?}");
+        for output in [report.out, checked.out] {
+            for text in [advice, "(artemis, hornetq)"] {
+                assert_eq!(output.matches(text).count(), count, "{output}");
+            }
+        }
+    }
+}
+
+#[test]
 fn definitions_of_the_profile_the_launcher_and_the_command_line_keep_their_effect() {
     let place = old_instance(&[], "ulimit -n 4096", "-Dsecond=\"$SECOND\"");
     let masked = place.hind(&["mask", "--key", "ownkey", "secret"]).out;

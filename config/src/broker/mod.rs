@@ -25,6 +25,7 @@ pub(crate) mod metrics;
 pub mod network_check;
 pub(crate) mod node;
 pub mod paging;
+pub(crate) mod passive_note;
 pub(crate) mod plugins;
 pub mod reload;
 pub mod resource_limits;

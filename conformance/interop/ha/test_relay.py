@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from support.raw_core import CHANNEL, CREATE_SESSION, CREATE_SESSION_RESPONSE, FRAME_HEAD, VERSION, short_string
-from support.replicated_pair import ReplicatedPair
+from support.replicated_pair import REDIRECT, ReplicatedPair
 
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
 SERVER = SAMPLES / "server-certificate.pem"
@@ -63,7 +63,7 @@ def relaying(xml):
 
 def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind, with_tls)
+        pair = ReplicatedPair(stack, hind, with_tls, REDIRECT)
         assert answers(pair.backup.port("core"))[-1] == CREATE_SESSION_RESPONSE
 
         pair.end(pair.backup, kill=False)
@@ -77,7 +77,7 @@ def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
 
 def test_a_tls_acceptor_beside_a_plain_connector_fails_the_handshake_while_passive(hind):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind, lambda xml: xml.replace("protocols=AMQP", f"{TLS};protocols=CORE,AMQP", 1))
+        pair = ReplicatedPair(stack, hind, lambda xml: xml.replace("protocols=AMQP", f"{TLS};protocols=CORE,AMQP", 1), REDIRECT)
         assert answers(pair.primary.port("amqp"))[-1] == CREATE_SESSION_RESPONSE
         with pytest.raises((ssl.SSLError, ConnectionError)):
             answers(pair.backup.port("amqp"))

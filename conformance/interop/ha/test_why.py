@@ -7,7 +7,7 @@ import subprocess
 from contextlib import ExitStack
 
 from support.broker import wait_until
-from support.replicated_pair import PASSIVE, ReplicatedPair, log_end, wait_for_log
+from support.replicated_pair import PASSIVE, REDIRECT, ReplicatedPair, log_end, wait_for_log
 
 
 def causes(hind, *brokers):
@@ -27,7 +27,7 @@ def is_listening(broker):
 
 def test_a_url_that_leads_to_a_passive_broker_is_named(hind):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind)
+        pair = ReplicatedPair(stack, hind, flags=REDIRECT)
         assert causes(hind, pair.primary) == []
         assert causes(hind, pair.backup) == ["standby"]
         assert causes(hind, pair.backup, pair.primary) == []

@@ -308,7 +308,7 @@ def test_amqp_pair(start_broker):
         return f"failover:(amqps://localhost:{only.port('core')})?failover.maxReconnectAttempts=12&failover.nested.{trust}"
 
     def start(kind, offset, peer, *role):
-        flags = ["--replicated", *role, "--cluster-user", "pair", "--cluster-password", "pair-secret",
+        flags = ["--replicated", *role, "--while-passive", "redirect", "--cluster-user", "pair", "--cluster-password", "pair-secret",
                  "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}"]
         return start_broker(kind, create_flags=flags, offset=offset, configure=secured)
 

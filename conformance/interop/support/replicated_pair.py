@@ -3,7 +3,7 @@
 
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -11,6 +11,9 @@ from support.broker import ACTIVE, Broker, Change, Standby, free_offset, wait_un
 
 PASSIVE = "AMQ221109"
 IN_SYNC = "AMQ221024"
+CREDENTIALS = ("--cluster-user", "pair", "--cluster-password", "pair-secret")
+# Flags of `create` for a pair whose passive broker listens on every port. Releases before 0.3.0 do that without them.
+REDIRECT = ("--while-passive", "redirect")
 # Release 0.1.0 logs IN_SYNC up to one heartbeat (0.25 s) before it may take over from a killed broker, and logs nothing then.
 FIRST_HEARTBEAT_SECONDS = 1
 
@@ -35,18 +38,16 @@ def wait_for_log(broker: Broker, mark: int, *texts: str) -> None:
 
 def half(kind: type[Broker], program: str | Path, offset: int, peer: int, *flags: str, configure: Change | None = None) -> Broker:
     """One broker of a pair, not yet created. `peer` is the port offset of the other."""
-    member = ["--cluster-user", "pair", "--cluster-password", "pair-secret", "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}"]
+    member = [*CREDENTIALS, "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}"]
     return kind(program, ["--replicated", *flags, *member], offset=offset, configure=configure)
 
 
 class ReplicatedPair:
     """Starts in sync, with the primary active. `stack` removes both brokers."""
 
-    def __init__(self, stack: ExitStack, program: Path, configure: Callable[[str], str] | None = None) -> None:
+    def __init__(self, stack: ExitStack, program: Path, configure: Change | None = None, flags: Sequence[str] = ()) -> None:
         def start(kind: type[Broker], offset: int, peer: int, *role: str) -> Broker:
-            flags = ["--no-autotune", "--replicated", *role, "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}",
-                     "--cluster-user", "pair", "--cluster-password", "secret"]
-            broker: Broker = stack.enter_context(kind(program, flags, offset=offset, configure=configure))
+            broker = stack.enter_context(half(kind, program, offset, peer, "--no-autotune", *role, *flags, configure=configure))
             stack.callback(broker.print_log)
             return broker
 

@@ -10,7 +10,7 @@
          <connector name="witness">tcp://witness:7000</connector>
       </connectors>
       <acceptors>
-         <acceptor name="artemis">tcp://0.0.0.0:61616</acceptor>
+         <acceptor name="artemis">tcp://0.0.0.0:61616?whilePassive=closed</acceptor>
       </acceptors>
       <cluster-user>pair</cluster-user>
       <cluster-password><![CDATA[${CLUSTER_PASSWORD}]]></cluster-password>

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The broker.xml of a new instance: elements, order and values as the Java tool's.
+//! The broker.xml of a new instance: elements, order and values as the Java tool's, but for a pair's `whilePassive`.
 
+use super::arguments::WhilePassive;
 use super::plan::{AddressPlan, Cluster, Plan, Routing};
 use crate::template::{fill, xml};
 use hind_config::policy::{HaPolicy, ReplicationRole, SharedStoreRole};
@@ -41,6 +42,7 @@ pub fn broker_xml(plan: &Plan<'_>) -> String {
                 "suppress-internal",
                 truth(acceptors.suppress_internal_management_objects),
             ),
+            ("while-passive", while_passive(core_while_passive(plan))),
             ("acceptors", &other_acceptors(plan)),
             (
                 "cluster",
@@ -144,6 +146,22 @@ fn address(plan: &Plan<'_>, port: u16) -> String {
     }
 }
 
+/// The end of the URL of an acceptor with this value.
+fn while_passive(value: Option<WhilePassive>) -> &'static str {
+    match value {
+        Some(WhilePassive::Closed) => ";whilePassive=closed",
+        Some(WhilePassive::Redirect) => ";whilePassive=redirect",
+        None => "",
+    }
+}
+
+/// A pair's acceptor that speaks Core is closed by default, because most Core clients would have to be relayed.
+fn core_while_passive(plan: &Plan<'_>) -> Option<WhilePassive> {
+    let is_pair = !matches!(plan.ha_policy(), HaPolicy::PrimaryOnly);
+    let default = is_pair.then_some(WhilePassive::Closed);
+    plan.arguments.acceptors.while_passive.or(default)
+}
+
 fn other_acceptors(plan: &Plan<'_>) -> String {
     let ports = &plan.ports;
     let mut stomp = include_str!("../../templates/acceptor_stomp.xml").to_owned();
@@ -153,27 +171,25 @@ fn other_acceptors(plan: &Plan<'_>) -> String {
             &format!(";handshake-timeout={seconds}</acceptor>"),
         );
     }
+    let amqp = include_str!("../../templates/acceptor_amqp.xml");
+    let hornetq = include_str!("../../templates/acceptor_hornetq.xml");
+    let mqtt = include_str!("../../templates/acceptor_mqtt.xml");
+    let chosen = plan.arguments.acceptors.while_passive;
     let templates = [
-        (
-            include_str!("../../templates/acceptor_amqp.xml"),
-            ports.amqp,
-        ),
-        (stomp.as_str(), ports.stomp),
-        (
-            include_str!("../../templates/acceptor_hornetq.xml"),
-            ports.hornetq,
-        ),
-        (
-            include_str!("../../templates/acceptor_mqtt.xml"),
-            ports.mqtt,
-        ),
+        (amqp, ports.amqp, chosen),
+        (stomp.as_str(), ports.stomp, chosen),
+        (hornetq, ports.hornetq, core_while_passive(plan)),
+        (mqtt, ports.mqtt, chosen),
     ];
-    let wanted = templates
-        .iter()
-        .filter_map(|(template, port)| Some((template, (*port)?)));
-    let all: String = wanted
-        .map(|(template, port)| fill(template, &[("address", &address(plan, port))]))
-        .collect();
+    let wanted = templates.into_iter().filter_map(|(template, port, value)| {
+        let address = address(plan, port?);
+        let values = [
+            ("address", address.as_str()),
+            ("while-passive", while_passive(value)),
+        ];
+        Some(fill(template, &values))
+    });
+    let all: String = wanted.collect();
     all.trim_end_matches('\n').to_owned()
 }
 
@@ -443,6 +459,29 @@ mod tests {
         assert_eq!(text.matches("<acceptor ").count(), 1);
         assert!(!text.contains("journal-buffer-timeout"));
         assert_eq!(written("").matches("<acceptor ").count(), 5);
+    }
+
+    #[test]
+    fn a_pair_closes_its_core_acceptors_while_passive_unless_the_flag_sets_all() {
+        let (closed, redirect) = (Some("closed"), Some("redirect"));
+        // The acceptors artemis, amqp, stomp, hornetq and mqtt.
+        let core_closed = [closed, None, None, closed, None];
+        for (flags, expected) in [
+            ("--clustered", [None; 5]),
+            ("--replicated", core_closed),
+            ("--shared-store --backup", core_closed),
+            ("--replicated --while-passive closed", [closed; 5]),
+            ("--shared-store --while-passive redirect", [redirect; 5]),
+        ] {
+            let text = written(flags);
+            let document = roxmltree::Document::parse(&text).expect("well-formed");
+            let values: Vec<_> = document
+                .descendants()
+                .filter(|node| node.tag_name().name() == "acceptor")
+                .map(|node| Some(node.text()?.split_once(";whilePassive=")?.1))
+                .collect();
+            assert_eq!(values, expected, "{flags}");
+        }
     }
 
     /// Comments aside, the sequence of elements is that of the Java tool.

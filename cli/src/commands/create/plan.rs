@@ -228,6 +228,11 @@ fn check_policy(arguments: &Arguments) -> Outcome {
             "--backup needs --replicated or --shared-store.",
         ));
     }
+    if arguments.acceptors.while_passive.is_some() && !cluster.replicated && !cluster.shared_store {
+        return Err(Failure::new(
+            "--while-passive needs --replicated or --shared-store.",
+        ));
+    }
     let limits = &arguments.limits;
     if limits.autocreate && limits.no_autocreate {
         return Err(Failure::new(
@@ -321,6 +326,10 @@ mod tests {
                 "You can only select one of --replicated and --shared-store.",
             ),
             ("--backup", "--backup needs --replicated or --shared-store."),
+            (
+                "--while-passive closed",
+                "--while-passive needs --replicated or --shared-store.",
+            ),
             (
                 "--blocking --paging",
                 "You can only select one of --blocking and --paging.",

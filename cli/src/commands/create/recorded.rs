@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Element for element, `create` writes the broker.xml that `artemis create` of 2.44.0 wrote with the same flags.
+//! The only addition is a pair's `whilePassive=closed`, which asks for Artemis's behaviour.
 
 use super::broker_xml::broker_xml;
 use super::plan::Plan;
@@ -83,7 +84,8 @@ fn clusters_and_pairs_are_written_as_by_the_java_tool() {
 fn compare(flags: &str, expected: &str) {
     let arguments = arguments(&format!("{flags} --no-autotune"));
     let plan = Plan::new(&arguments, "/i".into()).expect("valid");
-    let (ours, theirs) = (elements(&broker_xml(&plan)), elements(expected));
+    let written = broker_xml(&plan).replace(";whilePassive=closed", "");
+    let (ours, theirs) = (elements(&written), elements(expected));
     for (ours, theirs) in ours.iter().zip(&theirs) {
         assert_eq!(ours, theirs, "{flags}");
     }

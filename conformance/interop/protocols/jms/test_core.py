@@ -11,7 +11,7 @@ import pytest
 from protocols.jms.cutter import Cutter
 from protocols.jms.stories import asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
 from support.jms import CORE, Project
-from support.replicated_pair import ReplicatedPair
+from support.replicated_pair import REDIRECT, ReplicatedPair
 
 pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=300)]
 
@@ -45,7 +45,7 @@ def test_story(project, broker, story):
 @pytest.mark.hind_only
 def test_a_client_of_a_pair_outlives_the_passive_broker_that_relays_it(project, hind, configure):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind, configure)
+        pair = ReplicatedPair(stack, hind, configure, REDIRECT)
         passive = [f"hind.passive.port={pair.backup.port(project.acceptor)}", f"hind.passive.pid={pair.backup.process.pid}"]
         assert project.run(pair.primary, "pair:connect", "pair:outlive-relay", properties=passive)
 

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 from support.broker import acceptor_parameters, wait_until
 from support.raw_openwire import CONNECTION_CONTROL, CONSUMER_INFO, RawOpenWire, accepted, wire_format_info
-from support.replicated_pair import ReplicatedPair
+from support.replicated_pair import REDIRECT, ReplicatedPair
 
 
 def uri(broker):
@@ -22,7 +22,7 @@ def answer_of(broker):
 
 def test_a_passive_broker_names_the_active_one_only_to_a_client_that_keeps_coming_back(hind):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind)
+        pair = ReplicatedPair(stack, hind, flags=REDIRECT)
         assert answer_of(pair.backup) == b""
         answer = wait_until(lambda: answer_of(pair.backup), 30, "an answer", pause=0.2)
         assert f"{uri(pair.primary)},{uri(pair.backup)}".encode() in answer
