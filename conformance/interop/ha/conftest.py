@@ -27,3 +27,11 @@ def cluster_of(hind):
         yield make
         for member in (member for cluster in clusters for member in cluster.members):
             member.print_log(40)
+
+
+@pytest.fixture
+def passive_flags(request, against):
+    """The flags of `create` for the value of --while-passive, or else of the test's marker. Without either, there are none."""
+    mark = request.node.get_closest_marker("while_passive")
+    value = request.config.getoption("--while-passive") or (mark and mark.args[0])
+    return ["--while-passive", value] if value and against == "hind" else []

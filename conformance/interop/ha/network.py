@@ -12,6 +12,7 @@ from typing import Self
 
 HOSTS = ["a", "b", "clients", "witness"]
 CLUSTER_HOSTS = [f"{pair}-{half}" for pair in ["north", "east", "south"] for half in "ab"]
+ALL_HOSTS = [*HOSTS, *CLUSTER_HOSTS, "c", "balancer"]
 PREFIX = "hind-ha-"
 NOBODY = "02:00:00:00:00:ff"  # no interface has this address: what is sent there is never seen again
 NAMESPACES = Path("/run/netns")
@@ -97,11 +98,11 @@ class Network:
 
 
 def address(host: str) -> str:
-    return f"10.77.0.{(HOSTS + CLUSTER_HOSTS).index(host) + 1}"
+    return f"10.77.0.{ALL_HOSTS.index(host) + 1}"
 
 
 def hardware(host: str) -> str:
-    return f"02:00:00:00:00:{(HOSTS + CLUSTER_HOSTS).index(host) + 1:02x}"
+    return f"02:00:00:00:00:{ALL_HOSTS.index(host) + 1:02x}"
 
 
 def ip(*words: str) -> str:

@@ -19,11 +19,12 @@ from support.broker import Broker, BrokerFailure, Change, changes, die_with_pare
 ACTIVE = "Server is now active"  # AMQ221007, or AMQ221010 of a backup over a shared store
 SYNCHRONIZED, ANNOUNCED = "AMQ221024", "AMQ221031"
 STARTING, STOPPED = "AMQ221000", "AMQ221002"
+PASSIVE = "AMQ221109"
 TAKES_OVER = "AMQ221037"
 CUT_OFF, BACK = "AMQ201001: Network is unhealthy", "AMQ201000: Network is healthy"
 REPLICA_LOST = "AMQ22209[12]"  # it failed, or it stopped
 START_SECONDS = 180  # a JVM on a machine that others use, too
-CREATE = ["--no-web", "--no-autotune", "--nio", "--java-memory", "512M", "--cluster-user", "pair", "--cluster-password", "pair-secret"]
+CREATE = ["--no-autotune", "--nio", "--java-memory", "512M", "--cluster-user", "pair", "--cluster-password", "pair-secret"]
 
 
 def policy(elements: str, connectors: str = "") -> Change:
@@ -40,11 +41,15 @@ def isolation_policy(name: str | None) -> Change:
 
 
 class Node(Broker):
-    """Created at once in `folder`, and started by `launch`. `name` is also its host's. Its log goes on over restarts."""
+    """Created at once in `folder`, and started by `launch`. `name` is also its host's. Its log goes on over restarts.
+
+    It has a web server only if the flags name its `--http-host`.
+    """
 
     def __init__(self, network: Network, name: str, program: Path, folder: Path, flags: Sequence[str],
                  configure: Change | None = None) -> None:
-        super().__init__(program, ["--name", name, *CREATE, *flags], START_SECONDS, offset=0, configure=configure, home=folder / name)
+        web = [] if "--http-host" in flags else ["--no-web"]
+        super().__init__(program, ["--name", name, *web, *CREATE, *flags], START_SECONDS, offset=0, configure=configure, home=folder / name)
         self.network, self.name = network, name
         self.host = self.create_host = address(name)
         self.standing_by = ANNOUNCED if "--shared-store" in flags else SYNCHRONIZED
@@ -110,11 +115,34 @@ class Node(Broker):
             tracer.terminate()
             tracer.wait(30)
 
+    def last(self, text: str) -> float:
+        """The latest of its `moments`, or 0."""
+        return max(self.moments(text), default=0)
+
+    def is_active(self) -> bool:
+        """Whether it runs, and has neither stopped nor started again since it became active."""
+        states = re.findall(f"{ACTIVE}|{STARTING}|{STOPPED}", self.log_text(self.log_start))
+        return self.runs() and states[-1:] == [ACTIVE]
+
     def moments(self, text: str) -> list[float]:
         """When its log said this (a regular expression), each time, on the monotonic clock."""
         offset = time.time() - time.monotonic()
         stamps = re.findall(rf"^(\d{{4}}-\d\d-\d\d \d\d:\d\d:\d\d,\d{{3}}) .*(?:{text})", self.log_text(), re.MULTILINE)
         return [datetime.datetime.strptime(stamp, "%Y-%m-%d %H:%M:%S,%f").timestamp() - offset for stamp in stamps]
+
+
+def store_flags(kind: str, folder: Path) -> list[str]:
+    """The flags of `create` for a `shared-store` in this folder, or for replication with any other `kind`."""
+    if kind != "shared-store":
+        return ["--replicated"]
+    (folder / "store").mkdir()
+    return ["--shared-store", "--failover-on-shutdown", "--data", str(folder / "store")]
+
+
+def create_set(network: Network, names: str, program: Path, folder: Path, flags: Sequence[str],
+               configure: Change | None = None) -> list[Node]:
+    """A broker for each letter of `names`: the primary, then its backups."""
+    return [Node(network, name, program, folder, [*flags, *["--backup"] * (name != names[0])], configure) for name in names]
 
 
 def kill_together(*nodes: Node) -> None:

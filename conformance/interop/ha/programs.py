@@ -37,7 +37,10 @@ AMQP = Provider("qpid-javax", "ha-qpid", "amqp://{}:5672?amqp.idleTimeout=8000&t
                 "failover:({})?failover.maxReconnectDelay=1000")
 OPENWIRE = Provider("openwire-5.19", "ha-openwire", "tcp://{}:61616",
                     "failover:({})?maxReconnectDelay=1000&nested.connectionTimeout=3000&nested.wireFormat.maxInactivityDuration=8000")
-JMS_PROVIDERS = {"core": CORE, "core57": CORE_2_57, "amqp-jms": AMQP, "openwire": OPENWIRE}
+# Behind a load balancer they ignore the addresses that the brokers announce.
+BALANCED = {"core-balanced": CORE._replace(url="{}?reconnectAttempts=-1&useTopologyForLoadBalancing=false"),
+            "amqp-jms-balanced": AMQP._replace(url=f"{AMQP.url}&failover.amqpOpenServerListAction=IGNORE")}
+JMS_PROVIDERS = {"core": CORE, "core57": CORE_2_57, "amqp-jms": AMQP, "openwire": OPENWIRE, **BALANCED}
 # By how many of the brokers their URL names, too; the one that they find tells them of the other.
 JMS_PROTOCOLS = {f"{name}{known}": (provider, brokers) for name, provider in JMS_PROVIDERS.items()
                  for known, brokers in [("", slice(None)), ("-a", slice(0, 1)), ("-b", slice(1, 2))]}

@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from ha.arbiter import Arbiter
 from ha.disk import Disk
@@ -32,6 +32,7 @@ class Pace(NamedTuple):
 
 
 SHORT = Pace(answers=100, served_seconds=60, rate=40, fault_seconds=5, paired_seconds=30)
+BRIEF = SHORT._replace(answers=30)  # for a run of many steps
 FULL = Pace(answers=400, served_seconds=150, rate=40, fault_seconds=30, paired_seconds=90)
 
 
@@ -67,16 +68,28 @@ def checks_for_active(xml: str) -> str:
 
 
 class Run:
-    """`a` is the primary, `b` the backup. Every verb returns when its condition holds, or remarks that it does not, which fails the run."""
+    """`a` is the primary, `b` its first backup. Every verb returns when its condition holds, or remarks that it does not.
 
-    def __init__(
-        self, nodes: Sequence[Node], network: Network, folder: Path, pace: Pace, protocols: Sequence[str], arbiter: Arbiter | None = None
-    ) -> None:
-        self.a, self.b = nodes
+    The clients know the addresses of all brokers, or else only `hosts`. The end of a `with` block ends clients and brokers.
+    """
+
+    def __init__(self, nodes: Sequence[Node], network: Network, folder: Path, pace: Pace, protocols: Sequence[str],
+                 arbiter: Arbiter | None = None, hosts: list[str] | None = None) -> None:
+        self.nodes = nodes
+        self.a, self.b = nodes[:2]
         self.network, self.folder, self.pace, self.arbiter = network, folder, pace, arbiter
-        self.programs = Programs(network, folder, [node.host for node in nodes], protocols, pace.rate)
+        self.programs = Programs(network, folder, hosts or [node.host for node in nodes], protocols, pace.rate)
         self.events: list[tuple[float, str]] = []
         self.remarks: list[str] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.programs.end()
+        for node in self.nodes:
+            node.end()
+            node.print_log()
 
     def node(self, name: str) -> Node:
         return {"a": self.a, "b": self.b}[name]
@@ -87,6 +100,12 @@ class Run:
             if node.standing_by != ANNOUNCED:
                 node.reconfigure(change)
             node.disk = Disk(self.folder / f"{node.name}.disk", node.instance / "data") if own_disks else None
+        self.start_pair(backup)
+        if fill:
+            self.programs.fill(fill)
+        self.start_clients()
+
+    def start_pair(self, backup: bool = True) -> None:
         self.a.launch()
         self.a.wait_for(ACTIVE)
         if backup:
@@ -94,8 +113,8 @@ class Run:
             self.b.wait_for(self.b.standing_by)
             if self.arbiter:
                 self.arbiter.agree(self.a, self.b)
-        if fill:
-            self.programs.fill(fill)
+
+    def start_clients(self) -> None:
         self.programs.start()
         self.serves("the start")
 
@@ -137,7 +156,7 @@ class Run:
 
     def revive(self, node: Node) -> None:
         """Starts it again if it has stopped, be it inside a process that lives on."""
-        if not node.runs() or max(node.moments(STOPPED), default=0) > max(node.moments(STARTING)):
+        if not node.runs() or node.last(STOPPED) > node.last(STARTING):
             node.end()
             self.start(node)
 
@@ -164,12 +183,11 @@ class Run:
     def paired(self) -> bool:
         """Whether the pair is as it began: `a` active, `b` in sync with it, and nothing has come between them since."""
         def whole() -> bool:
-            active = self.a.moments(ACTIVE)
-            apart = [self.a.started, self.b.started, *active, *self.a.moments(REPLICA_LOST), *self.b.moments(TAKES_OVER)]
+            apart = [self.a.started, self.b.started, *self.a.moments(ACTIVE), *self.a.moments(REPLICA_LOST), *self.b.moments(TAKES_OVER)]
             if self.b.standing_by == ANNOUNCED:
                 # Whoever waits for the lock may say so before the other one serves.
                 apart = [self.b.started, *self.b.moments(ACTIVE)]
-            return bool(active) and active[-1] > self.a.started and max(self.b.moments(self.b.standing_by), default=0) > max(apart)
+            return self.a.is_active() and self.b.runs() and self.b.last(self.b.standing_by) > max(apart)
         try:
             wait_until(whole, self.pace.paired_seconds, "the pair", pause=0.25)
         except AssertionError:
@@ -188,7 +206,7 @@ class Run:
         """A fault takes its time."""
         threading.Event().wait(seconds)
 
-    def play(self, scenario: Callable[["Run"], None]) -> Outcome:
+    def play(self, scenario: Callable[[Self], None]) -> Outcome:
         """The whole of it; a scenario that cannot go on is broken off, and the ledger speaks all the same."""
         try:
             scenario(self)
@@ -201,7 +219,7 @@ class Run:
         self.programs.finish()
         ledger = self.programs.ledger.read()
         self.programs.print_outputs({*self.programs.ended_early, *(stream.split(".")[0] for stream in ledger.lost())})
-        activations = [(moment, node.host) for node in [self.a, self.b] for moment in node.moments(ACTIVE)]
+        activations = [(moment, node.host) for node in self.nodes for moment in node.moments(ACTIVE)]
         texts = [text for _, text in self.events]
         gaps = ledger.gaps([moment for moment, _ in self.events])
         return Outcome(
@@ -213,8 +231,3 @@ class Run:
             call_timeouts=ledger.call_timeouts(),
             gaps={(texts[event], protocol): seconds for (event, protocol), seconds in sorted(gaps.items())},
             remarks=self.remarks + [f"{program} ended early" for program in self.programs.ended_early])
-
-    def end(self) -> None:
-        self.programs.end()
-        for node in [self.a, self.b]:
-            node.end()

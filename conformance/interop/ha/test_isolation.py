@@ -101,10 +101,10 @@ def at_work(network, home, nodes, protocols):
         programs.end()
 
 
-def pair(network, hind, home, protocols, arbiter=None):
+def pair(network, hind, home, protocols, flags, arbiter=None):
     configure = policy(arbiter.policy, arbiter.connector) if arbiter else isolation_policy("safe-standby")
     others = ["b", GATEWAY, "witness"]
-    a, b = (make(network, hind, home, name, ["--replicated"], configure) for name in "ab")
+    a, b = (make(network, hind, home, name, ["--replicated", *flags], configure) for name in "ab")
     a.launch()
     a.wait_for(ACTIVE)
     b.launch()
@@ -137,14 +137,15 @@ def protocols(pytestconfig):
     return pytestconfig.getoption("--protocol") or ["amqp"]
 
 
-def test_the_backup_serves_while_the_primary_is_cut_off(network, hind, tmp_path, protocols):
-    pair(network, hind, tmp_path, protocols)
+@pytest.mark.while_passive("redirect")
+def test_the_backup_serves_while_the_primary_is_cut_off(network, hind, tmp_path, protocols, passive_flags):
+    pair(network, hind, tmp_path, protocols, passive_flags)
 
 
-def test_the_backup_serves_while_the_primary_is_cut_off_from_a_voting_cluster(network, hind, tmp_path, protocols):
+def test_the_backup_serves_while_the_primary_is_cut_off_from_a_voting_cluster(network, hind, tmp_path, protocols, passive_flags):
     arbiter = Cluster(network, hind, tmp_path)
     arbiter.start()
     try:
-        pair(network, hind, tmp_path, protocols, arbiter)
+        pair(network, hind, tmp_path, protocols, passive_flags, arbiter)
     finally:
         arbiter.kill()

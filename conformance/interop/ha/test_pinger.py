@@ -41,6 +41,7 @@ class Lab:
     previous: Path | None
     protocols: list[str]
     has_limits: bool
+    passive_flags: list[str]
 
     def node(self, name: str, program: Path, flags: list[str], change: Callable[[str], str], policy: str | None = None) -> Node:
         flags = [*flags, "--ping", address(GATEWAY), *["--backup"] * (name == "b")]
@@ -48,10 +49,10 @@ class Lab:
 
 
 @pytest.fixture
-def lab(network, tmp_path, hind, pytestconfig, setting):
+def lab(network, tmp_path, hind, pytestconfig, setting, passive_flags):
     previous = pytestconfig.getoption("--previous-hind")
     protocols = sorted({"stomp", *pytestconfig.getoption("--protocol")})
-    return Lab(network, tmp_path, hind, previous and Path(previous), protocols, bool(setting("limits", 0)))
+    return Lab(network, tmp_path, hind, previous and Path(previous), protocols, bool(setting("limits", 0)), passive_flags)
 
 
 class Pair:
@@ -111,8 +112,8 @@ class Pair:
 @contextlib.contextmanager
 def running(lab: Lab, change: Callable[[str], str] = OFTEN, policy: str | None = None, previous: str = "") -> Iterator[Pair]:
     """`previous` names the broker that runs the program of `--previous-hind`."""
-    a, b = (lab.node(name, lab.previous if lab.previous and name == previous else lab.hind, ["--replicated"], change, policy)
-            for name in "ab")
+    a, b = (lab.node(name, lab.previous, ["--replicated"], change, policy) if lab.previous and name == previous
+            else lab.node(name, lab.hind, ["--replicated", *lab.passive_flags], change, policy) for name in "ab")
     programs = Programs(lab.network, lab.home, [a.host, b.host], lab.protocols, SHORT.rate)
     try:
         a.launch()
@@ -153,6 +154,7 @@ def test_primary_isolated(lab):
         pair.heal("a", "b", GATEWAY)
 
 
+@pytest.mark.while_passive("redirect")
 def test_backup_isolated(lab):
     with running(lab, core_settings(network_check_period=3_600_000)) as pair:
         pair.cut("b", "a", GATEWAY)
@@ -165,6 +167,7 @@ def test_backup_isolated(lab):
         pair.heal("b", "a")
 
 
+@pytest.mark.while_passive("closed")
 def test_link_cut(lab):
     with running(lab) as pair:
         pair.cut("a", "b")
@@ -196,6 +199,7 @@ def test_primary_killed(lab):
         pair.a.launch()
 
 
+@pytest.mark.while_passive("redirect")
 def test_primary_paused(lab):
     with running(lab) as pair:
         pair.begin()

@@ -9,6 +9,9 @@ Without options these are the runs of CI. Any of the options below replaces them
     --isolation-policy=available         both brokers may serve for a while
     --full                               long faults, and more load between them
 
+`--while-passive=closed` or `redirect` sets that value on all acceptors, also in the runs of CI. Without it, CI has some runs of each
+value, and another set-up has what `create` writes. A client that knows only the backup needs `redirect`.
+
 `--runs=10 --report=FILE` writes a Markdown table. pytest keeps the folder of a failed run, with instances, logs and ledgers.
 
 The two brokers and their clients each have a network namespace, so this needs root. The clients are stomp.py, paho-mqtt,
@@ -27,7 +30,7 @@ from typing import NamedTuple
 import pytest
 
 from ha.arbiter import ARBITERS
-from ha.node import Node, isolation_policy, policy
+from ha.node import create_set, isolation_policy, policy, store_flags
 from ha.programs import JMS_PROTOCOLS, PYTHON_PROTOCOLS, USUAL
 from ha.report import report
 from ha.run import FULL, SHORT, Run
@@ -47,15 +50,18 @@ def suited(pair, full=False):
             if (full or not it.long) and not it.part and (it.shared or pair != "shared-store") and (pair in ARBITERS or not it.arbitrated)]
 
 
-# Step of CI → its usual seconds, set-up and scenarios.
+# Step of CI → its usual seconds, set-up, and scenarios by their whilePassive. `None` is what `create` writes.
 CI = {
-    "restarts and kills": (400, Setup(), ["rolling-restart", "full-stop", "wrong-stop-a-first", "wrong-stop-b-first", "kill-active",
-                                          "kill-passive", "kill-both"]),
-    "network faults": (390, Setup(), ["suspend", "cut-to-b", "cut-to-a", "cut", "failback", "join", "acceptor-stopped"]),
-    "shared store": (380, Setup("shared-store"), suited("shared-store")),
-    "witness": (70, Setup("witness", PYTHON_PROTOCOLS), ["kill-active", "isolated-active"]),
-    "voting cluster": (70, Setup("cluster", PYTHON_PROTOCOLS), ["isolated-active", "arbiter-lacks-one"]),
-    "OpenWire": (70, Setup(protocols=["openwire"]), ["rolling-restart", "wrong-stop-b-first", "kill-active", "cut"]),
+    "restarts and kills": (400, Setup(), {"closed": ["rolling-restart", "wrong-stop-b-first", "kill-passive", "kill-both"],
+                                          "redirect": ["full-stop", "wrong-stop-a-first", "kill-active"]}),
+    "network faults": (390, Setup(), {"closed": ["suspend", "cut-to-a", "cut", "acceptor-stopped"],
+                                      "redirect": ["cut-to-b", "failback"], None: ["join"]}),
+    "the other whilePassive": (60, Setup(protocols=["stomp"]), {"closed": ["full-stop", "kill-active"],
+                                                                "redirect": ["wrong-stop-b-first", "kill-passive", "cut"]}),
+    "shared store": (380, Setup("shared-store"), {"closed": suited("shared-store")[::2], "redirect": suited("shared-store")[1::2]}),
+    "witness": (70, Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active"], "redirect": ["isolated-active"]}),
+    "voting cluster": (70, Setup("cluster", PYTHON_PROTOCOLS), {"closed": ["isolated-active"], "redirect": ["arbiter-lacks-one"]}),
+    "OpenWire": (70, Setup(protocols=["openwire"]), {None: ["rolling-restart", "cut"], "redirect": ["wrong-stop-b-first", "kill-active"]}),
 }
 
 
@@ -67,11 +73,12 @@ def pytest_generate_tests(metafunc):
         for given, known in [([setup.pair], ["replicated", "shared-store", *ARBITERS]), (option("--scenario"), SCENARIOS),
                              (setup.protocols, [*PYTHON_PROTOCOLS, *JMS_PROTOCOLS])]:
             assert set(given) <= set(known), f"{', '.join(given)}: choose from {', '.join(known)}"
-        steps = {setup.pair: (0, setup, option("--scenario") or suited(setup.pair, option("--full")))}
+        steps = {setup.pair: (0, setup, {None: option("--scenario") or suited(setup.pair, option("--full"))})}
     metafunc.parametrize(("setup", "scenario"), [
         pytest.param(setup, SCENARIOS[name], id=f"{step}: {name}, run {number}",
-                     marks=[pytest.mark.step(step, seconds=seconds), pytest.mark.needs(*needs(setup))])
-        for step, (seconds, setup, names) in steps.items() for name in names for number in range(1, option("--runs") + 1)])
+                     marks=[pytest.mark.step(step, seconds=seconds), pytest.mark.needs(*needs(setup)), pytest.mark.while_passive(value)])
+        for step, (seconds, setup, by_value) in steps.items() for value, names in by_value.items() for name in names
+        for number in range(1, option("--runs") + 1)])
 
 
 def needs(setup):
@@ -104,19 +111,13 @@ def arbiter(setup, network, program, tmp_path):
 
 
 @pytest.fixture
-def run(setup, network, arbiter, program, tmp_path, pytestconfig):
-    flags = ["--replicated"]
-    if setup.pair == "shared-store":
-        (tmp_path / "store").mkdir()
-        flags = ["--shared-store", "--failover-on-shutdown", "--data", str(tmp_path / "store")]
+def run(setup, network, arbiter, program, tmp_path, pytestconfig, passive_flags):
+    flags = [*store_flags(setup.pair, tmp_path), *passive_flags]
     isolation = pytestconfig.getoption("--isolation-policy")
     configure = policy(arbiter.policy, arbiter.connector) if arbiter and not isolation else isolation_policy(isolation)
-    nodes = [Node(network, name, program, tmp_path, flags + ["--backup"] * (name == "b"), configure) for name in "ab"]
-    made = Run(nodes, network, tmp_path, FULL if pytestconfig.getoption("--full") else SHORT, setup.protocols, arbiter)
-    yield made
-    made.end()
-    for node in nodes:
-        node.print_log()
+    nodes = create_set(network, "ab", program, tmp_path, flags, configure)
+    with Run(nodes, network, tmp_path, FULL if pytestconfig.getoption("--full") else SHORT, setup.protocols, arbiter) as made:
+        yield made
 
 
 def test_nothing_acknowledged_is_lost(run, scenario, outcomes, pytestconfig):

@@ -77,10 +77,12 @@ def signal_to(broker: Broker, number: int) -> None:
 
 @pytest.mark.parametrize("frozen", [False, True], ids=["running", "frozen"])
 @pytest.mark.parametrize("size", [100, 20_000, 300_000], ids=["journal", "pages", "large"])
-def test_a_primary_that_loses_the_lock_loses_no_receipted_message(hind: Path, create: Create, tmp_path: Path, size: int, frozen: bool) -> None:
+def test_a_primary_that_loses_the_lock_loses_no_receipted_message(
+    hind: Path, create: Create, tmp_path: Path, passive_flags: list[str], size: int, frozen: bool
+) -> None:
     small_files = changes(core_settings(journal_file_size="64K"), address_setting("orders", max_size_bytes="100K", page_size_bytes="64K"))
-    primary = create(hind, *SHARED, configure=small_files)
-    backup = create(hind, *SHARED, "--backup", configure=small_files)
+    primary = create(hind, *SHARED, *passive_flags, configure=small_files)
+    backup = create(hind, *SHARED, *passive_flags, "--backup", configure=small_files)
     primary.start()
     backup.launch()
     await_line(backup, "AMQ221031")

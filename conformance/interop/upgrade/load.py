@@ -93,7 +93,7 @@ def consume(broker: Broker, queue: str = CONSUMED, seconds: int = 2) -> Iterator
 
 
 class Load:
-    """Runs from its creation until `stop`. The first broker must be active at the start."""
+    """Runs from its creation until `stop`. The first broker must be active at the start; more may be added to `brokers`."""
 
     def __init__(self, brokers: list[Broker]) -> None:
         with raw_mqtt.RawMqtt(brokers[0].port("mqtt"), 4) as recorder:
@@ -111,9 +111,9 @@ class Load:
             thread.start()
 
     def run(self, client: Producer, names: list[str], pause: float) -> None:
-        for broker in itertools.cycle(self.brokers):
+        for attempt in itertools.count():
             try:
-                for name in client(broker):
+                for name in client(self.brokers[attempt % len(self.brokers)]):
                     names.append(name)
                     if self.stopped.wait(pause):
                         return

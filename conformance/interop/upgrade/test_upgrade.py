@@ -4,36 +4,16 @@
 import re
 import shutil
 import subprocess
-from pathlib import Path
 
 import pytest
 
 from support.broker import ACTIVE, Broker, wait_until
 from support.paho import Mqtt, Will
 from support.replicated_pair import PASSIVE, ReplicatedPair, end, log_end, use_program, wait_for_log
-from upgrade.load import CONFIGURE, Load
+from upgrade.load import CONFIGURE
+from upgrade.steps import assert_nothing_lost, replace, start_load
 
 pytestmark = pytest.mark.given("--previous-hind")
-
-
-def start_load(stack, *brokers):
-    load = Load(list(brokers))
-    stack.callback(load.stop)
-    load.make_progress()
-    return load
-
-
-def replace(pair, load, broker, program, kill=False):
-    """Restarts one broker with `program`. The clients work both while it is down and when it is back."""
-    if broker is pair.primary:
-        pair.fail_over(kill)
-    else:
-        pair.end(broker, kill)
-    load.make_progress()
-    use_program(broker, program)
-    pair.rejoin(broker)
-    assert Path(f"/proc/{broker.process.pid}/exe").resolve() == program
-    load.make_progress()
 
 
 def files_of(broker):
@@ -46,11 +26,6 @@ def files_of(broker):
 def wait_for_deletions(known):
     """Waits until a file of each kind is deleted. The other program must not miss these files when it runs again."""
     wait_until(lambda: all(any(not file.exists() for file in files) for files in known), 60, "the deletion of files")
-
-
-def assert_nothing_lost(load, broker):
-    assert load.lost(broker) == {}
-    print(f"{sum(map(len, load.acknowledged.values()))} messages acknowledged, 0 lost")
 
 
 @pytest.mark.parametrize("order", [("backup", "primary"), ("primary", "backup")], ids="-then-".join)
