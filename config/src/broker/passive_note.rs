@@ -30,6 +30,5 @@ pub(crate) fn note(policy: &HaPolicy, acceptors: &[Acceptor], findings: &mut Fin
 
 fn is_undecided(acceptor: &Acceptor) -> bool {
     let is_core = |it: &Protocol| matches!(it, Protocol::Core | Protocol::Hornetq);
-    acceptor.protocols.iter().any(is_core)
-        && acceptor.parameters.iter().all(|it| it.name != PARAMETER)
+    acceptor.protocols.iter().any(is_core) && acceptor.closes_while_passive().is_none()
 }

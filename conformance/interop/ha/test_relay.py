@@ -57,10 +57,6 @@ def answers(port):
         return create_session(link, reader)
 
 
-def relaying(xml):
-    return xml.replace("whilePassive=closed", "whilePassive=redirect")
-
-
 def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
     with ExitStack() as stack:
         pair = ReplicatedPair(stack, hind, with_tls, REDIRECT)
@@ -88,7 +84,7 @@ def test_a_tls_acceptor_beside_a_plain_connector_fails_the_handshake_while_passi
 @pytest.mark.parametrize("cause", ["the passive broker stops", "the active broker is silent"])
 def test_a_relay_that_ends_redirects_its_client_to_the_active_broker(hind, cause):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind, relaying)
+        pair = ReplicatedPair(stack, hind, flags=REDIRECT)
         link = stack.enter_context(socket.create_connection(("127.0.0.1", pair.backup.port("core")), 30))
         reader = stack.enter_context(link.makefile("rb"))
         assert create_session(link, reader, FOLLOWS_REDIRECTS)[-1] == CREATE_SESSION_RESPONSE
