@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
       - alert: HindNotServing
-        expr: artemis_fault{cause=~"turn-stuck|journal-stuck|replica-stuck|no-lease"} == 1
+        expr: artemis_fault{cause=~"turn-stuck|journal-stuck|replica-stuck|min-in-sync|no-lease"} == 1
         for: 30s
         labels: {severity: critical}
         annotations:

@@ -9,7 +9,7 @@ use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::Position;
-use crate::storage::record::PagePlace;
+use crate::storage::record::{PagePlace, Record};
 
 /// An effect that waits at the [`Gate`].
 #[derive(Clone, Debug)]
@@ -39,6 +39,8 @@ pub struct Gate {
     shut: bool,
     /// Effects whose position is durable are still held, because a turn could not release them all.
     lags: bool,
+    /// No further position becomes durable until a replica is in sync, which may take hours (`min-in-sync` 2).
+    is_stalled: bool,
 }
 
 impl Gate {
@@ -98,6 +100,29 @@ impl Gate {
 
     fn has_due(&self) -> bool {
         !self.shut && self.held.front().is_some_and(|(at, _)| *at <= self.durable)
+    }
+
+    pub(crate) fn set_stalled(&mut self, is_stalled: bool) {
+        self.is_stalled = is_stalled;
+    }
+
+    /// Whether the gate waits for a replica that is not in sync. Only what must wait is held then, so that an operator can
+    /// still inspect the broker.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled
+    }
+
+    /// Whether a client waits for these records of its own. At a stalled gate it does not wait for a temporary or
+    /// auto-created address: if that is lost, it is not needed or is created again.
+    pub(crate) fn delays(&self, unit: &[Record]) -> bool {
+        let is_dispensable = |record: &Record| matches!(record, Record::Address(it) if it.temporary || it.auto_created);
+        let is_exempt = self.is_stalled && unit.iter().all(is_dispensable);
+        !unit.is_empty() && !is_exempt
+    }
+
+    /// The client that waits for a dispensable record: none at a stalled gate.
+    pub(crate) fn unless_stalled(&self, client: Option<ConnectionId>) -> Option<ConnectionId> {
+        client.filter(|_| !self.is_stalled)
     }
 
     /// Discards all held effects and releases no more, after a disk failure.

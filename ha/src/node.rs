@@ -511,8 +511,15 @@ impl Node {
     /// The position up to which the gate may open.
     fn durable(&self) -> Position {
         let stored = self.storage.stored();
-        let replication = self.replication.as_ref();
-        replication.map_or(stored, |replication| replication.durable(stored))
+        let Some(replication) = &self.replication else {
+            return stored;
+        };
+        // A9. A scale-down is what a backup does instead of waiting for a replica.
+        if replication.pair().lacks_required_replica() && !self.engine.scales_down_without_clients()
+        {
+            return self.engine.gate().durable();
+        }
+        replication.durable(stored)
     }
 
     fn finish_passive(&mut self, now: Now, effects: &mut Effects) {

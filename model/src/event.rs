@@ -207,6 +207,9 @@ pub enum Block {
     DiskFull,
     /// The address, or the broker as a whole, has reached its memory limit (`address-full-policy` BLOCK).
     AddressFull(Arc<str>),
+    /// Many sends wait for a replica that is not in sync (`min-in-sync` 2).
+    #[doc(hidden)]
+    NoReplica,
 }
 
 /// Why a command was refused. `Display` gives the text Artemis's clients see, with its AMQ number where it has one.

@@ -15,9 +15,9 @@ pub enum Probe {
     Live,
     /// Fails while clients are not served here.
     Ready,
-    /// As [`Probe::Ready`], but a passive broker that can take over passes.
+    /// As [`Probe::Ready`], but a passive broker that can take over passes, and so does a spare.
     ReadyOrStandby,
-    /// Fails while anything needs attention. A passive broker that can take over is healthy.
+    /// Fails while anything needs attention. A passive broker that can take over is healthy, and so is a spare.
     Health,
 }
 
@@ -162,6 +162,21 @@ mod tests {
     }
 
     #[test]
+    fn a_wait_for_the_replica_is_named_beside_its_state_and_a_spare_is_healthy() {
+        let with =
+            |role, replica| outcome(|status, pair| (status.role, pair.replica) = (role, replica));
+        assert_eq!(
+            with(Role::Active, Replica::AwaitedAbsent),
+            "min-in-sync replica-missing /healthz"
+        );
+        assert_eq!(
+            with(Role::Active, Replica::AwaitedSynchronizing),
+            "min-in-sync replica-synchronizing /healthz"
+        );
+        assert_eq!(with(Role::Passive, Replica::Spare), "spare passive /readyz");
+    }
+
+    #[test]
     fn with_standby_a_passive_broker_is_ready_once_it_can_take_over() {
         let passes = |query, role, replica| {
             let status = Status {
@@ -180,6 +195,7 @@ mod tests {
         assert_eq!(by_replica(Role::Active), [true; 3]);
         assert_eq!(by_replica(Role::Starting), [false; 3]);
         assert_eq!(by_replica(Role::Stopping), [false; 3]);
+        assert!(passes("standby", Role::Passive, Replica::Spare));
         assert!(!passes("standby=false", Role::Passive, Replica::InSync));
     }
 

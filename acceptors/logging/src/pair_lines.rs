@@ -48,6 +48,11 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
              the connection to both.",
         ),
         HaEvent::AnswersAgain => info("Lease renewed: client traffic resumes"),
+        HaEvent::AwaitsReplica => pair::AWAITING_REPLICA.line(
+            "No backup is in sync, and min-in-sync is 2: durable sends and commits are not confirmed until one is. Start a \
+             backup, or check the connection to it.",
+        ),
+        HaEvent::AcknowledgesAgain => info("A backup is in sync: confirmations resume"),
         HaEvent::Votes { seats } => voters_changed(seats),
         HaEvent::NetworkCheck(event) => network_check_lines::line(*event),
         HaEvent::HandsOver => info("Handing over to the other broker of this pair"),

@@ -11,9 +11,10 @@ from contextlib import ExitStack, closing, suppress
 
 import pytest
 
-from support.broker import Broker, core_settings, wait_until
+from support.broker import PASSWORD, USER, Broker, core_settings, wait_until
 from support.disk import file_system, frozen
 from support.raw_stomp import RawStomp
+from support.replicated_pair import ReplicatedPair, wait_for_log
 from support.stomp_py import Client, over_stomp
 from support.witnessed_pair import CREDENTIALS, WitnessedPair
 
@@ -150,6 +151,75 @@ def test_a_frozen_disk_of_the_backup_is_named_on_both_brokers(hind, tmp_path, vo
         client.expect("RECEIPT")
     expect(pair.primary)
     expect(pair.backup, "passive", "readyz")
+
+
+def on_two_disks(xml):
+    xml = re.sub(r"<(primary|backup)/>", r"<\1></\1>", xml)
+    return re.sub(r"<(primary|backup)>", r"<\1><min-in-sync>2</min-in-sync>", xml, count=1)
+
+
+def command(broker, *words):
+    login = ["--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", USER, "--password", PASSWORD]
+    return subprocess.run([broker.program, *words, *login], capture_output=True, text=True, timeout=SECONDS, check=False)
+
+
+def explained(broker):
+    """What `explainQueue` finds over HTTP."""
+    mbean = broker.http("/console/jolokia/search/org.apache.activemq.artemis:broker=*").json()["value"][0]
+    call = {"type": "exec", "mbean": mbean, "operation": "explainQueue(java.lang.String)", "arguments": ["orders"]}
+    return json.loads(broker.http("/console/jolokia/", call).json()["value"])["findings"]
+
+
+def test_with_min_in_sync_a_send_waits_for_the_backup_and_the_cause_is_named(hind, stack):
+    pair = ReplicatedPair(stack, hind, on_two_disks)
+    primary = pair.primary
+    with RawStomp(primary.port("stomp"), SECONDS) as client:
+        client.connect()
+        client.send(SEND)
+        client.expect("RECEIPT")
+        pair.end(pair.backup, kill=True)
+        expect(primary, "min-in-sync replica-missing", "healthz")
+        client.send(SEND)
+        wait_for_log(primary, 0, "HIND5012")
+
+        wait_until(lambda: json.loads(command(primary, "why", "orders", "--json").stdout)["messageCount"] == 2, SECONDS, "the message")
+        assert "min-in-sync: " in command(primary, "why", "orders").stdout
+        assert "min-in-sync" in [finding["cause"] for finding in explained(primary)]
+        assert "orders" in command(primary, "queue", "stat").stdout
+        assert command(primary, "check", "node", "--up", "--primary").returncode == 0
+        assert json.loads(get(primary, "/readyz")[1])["replica"] == "absent"
+        with pytest.raises(TimeoutError):
+            client.frame(0.1)
+
+        pair.rejoin(pair.backup)
+        client.expect("RECEIPT")
+        expect(primary)
+        wait_for_log(primary, 0, "confirmations resume")
+
+        pair.end(pair.backup, kill=False)
+        expect(primary, "min-in-sync replica-missing", "healthz")
+        client.send(SEND)
+        wait_until(lambda: json.loads(command(primary, "why", "orders", "--json").stdout)["messageCount"] == 3, SECONDS, "the message")
+        assert primary.stop() == 0
+        assert "RECEIPT" not in [frame.command for frame in iter(client.frame, None)]
+
+
+def test_a_spare_is_named_and_is_healthy(hind, stack):
+    class Spare(Broker):
+        ready = "Waiting as a spare"
+
+    pair = ReplicatedPair(stack, hind)
+    peers = ",".join(f"tcp://127.0.0.1:{it.port('core')}" for it in (pair.primary, pair.backup))
+    flags = ["--no-autotune", "--replicated", "--backup", "--static-cluster", peers, "--cluster-user", "pair", "--cluster-password", "secret"]
+    spare = stack.enter_context(Spare(hind, flags))
+    expect(spare, "spare passive", "readyz")
+    status, body = get(spare, "/readyz?standby")
+    assert (status, json.loads(body)["role"], json.loads(body)["replica"]) == (200, "passive", "spare")
+    assert re.findall(r'^artemis_replica_state\{.*state="(.*)"\} 1$', get(spare, "/metrics")[1], re.MULTILINE) == ["spare"]
+    assert "is a spare backup" in explained(spare)[0]["text"]
+    expect(pair.primary)
+    pair.fail_over(kill=True)
+    expect(spare, "passive", "readyz")
 
 
 def test_the_broker_that_waits_for_a_shared_store_is_passive(start_broker, tmp_path):

@@ -214,7 +214,7 @@ impl Context {
             self.state.apply(record, turn.storage.live());
         }
         if let Some(client) = from.and_then(|from| self.clients.get_mut(from))
-            && !unit.is_empty()
+            && self.gate.delays(unit)
         {
             client.last = turn.storage.appended();
         }

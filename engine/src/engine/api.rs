@@ -104,8 +104,9 @@ impl Engine {
         self.management.topology()
     }
 
-    /// Records the state of the other broker of the pair, for management.
+    /// Records the state of the other broker of the pair, for management and flow control.
     pub fn set_backup_state(&mut self, backup: Backup) {
+        self.cx.gate.set_stalled(backup.is_awaited());
         self.management.set_backup_state(backup);
     }
 

@@ -352,6 +352,16 @@ const JOBS: &[Job] = &[
         deadline: |_, _| None,
         run: |engine, turn| engine.flow.unblock(&mut engine.cx, &engine.pages, turn),
     },
+    // Producers that were blocked until a replica was in sync.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.flow.has_awaited_replica(&engine.cx)),
+        deadline: |_, _| None,
+        run: |engine, turn| {
+            engine
+                .flow
+                .unblock_with_replica(&mut engine.cx, &engine.pages, turn)
+        },
+    },
     // The log lines about `global-max-size`.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),

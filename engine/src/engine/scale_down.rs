@@ -5,6 +5,7 @@ use hind_model::ha::connector::Connector;
 
 use super::Engine;
 use crate::management::facts::NodeRequest;
+use crate::scale_down::has_clients;
 use crate::turn::Turn;
 
 impl Engine {
@@ -22,6 +23,12 @@ impl Engine {
     /// Whether a scale-down is under way.
     pub fn is_scaling_down(&self) -> bool {
         self.scale_downs.is_departing()
+    }
+
+    /// Whether a scale-down is under way, and all clients but the cluster's bridges have left.
+    #[doc(hidden)]
+    pub fn scales_down_without_clients(&self) -> bool {
+        self.is_scaling_down() && !has_clients(&self.cx)
     }
 
     /// Whether a scale-down has ended, completely or not.

@@ -14,6 +14,7 @@ use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
+use crate::flow_control::refusal_without_replica;
 use crate::management::{Close, Executed};
 use crate::routing::cluster::groups::{Admission, await_decision};
 use crate::routing::fan_out::wide_reach;
@@ -59,14 +60,9 @@ impl Engine {
             Admission::Proceed => return Some(command),
             Admission::Wait => self.deferred.repeat(from, command),
             Admission::Refuse(refusal) => {
-                let cx = &mut self.cx;
-                self.large.abort_upload_of(cx, from, send, turn);
-                if let Some(transaction) = send.transaction {
-                    self.transactions
-                        .fail_transaction(cx, from, transaction, refusal.clone());
-                }
-                cx.log_refused(from, session, &refusal, turn);
-                cx.answer(from, send.ticket, Err(refusal), turn);
+                let refusal = self.discard_send(from, send, refusal, turn);
+                self.cx.log_refused(from, session, &refusal, turn);
+                self.cx.answer(from, send.ticket, Err(refusal), turn);
             }
         }
         None
@@ -146,12 +142,33 @@ impl Engine {
         } = self;
         flow.check_disk_budget(cx, pages, turn);
         if is_management_request(&self.cx.settings, &send) {
-            self.manage(from, session, &send, turn)
-        } else if self.flow.is_disk_full() {
-            self.send_on_full_disk(from, session, send, turn)
-        } else {
-            self.send_to_address(from, session, send, turn)
+            return self.manage(from, session, &send, turn);
         }
+        if let Some(refusal) = refusal_without_replica(&self.cx, from, &send) {
+            return Err(self.discard_send(from, &send, refusal, turn));
+        }
+        let result = match self.flow.is_disk_full() {
+            true => self.send_on_full_disk(from, session, send, turn),
+            false => self.send_to_address(from, session, send, turn),
+        };
+        self.flow.block_without_replica(&mut self.cx, from, turn);
+        result
+    }
+
+    /// Aborts the upload of a refused send, and fails its transaction. Returns the refusal.
+    fn discard_send(
+        &mut self,
+        from: ConnectionId,
+        send: &Send,
+        refusal: Refusal,
+        turn: &mut Turn<'_>,
+    ) -> Refusal {
+        self.large.abort_upload_of(&mut self.cx, from, send, turn);
+        if let Some(transaction) = send.transaction {
+            self.transactions
+                .fail_transaction(&mut self.cx, from, transaction, refusal.clone());
+        }
+        refusal
     }
 
     /// Passes a send that the disk has space for to its transaction or to the router.
@@ -213,14 +230,8 @@ impl Engine {
                 result
             }
             DiskFullPolicy::Fail => {
-                let cx = &mut self.cx;
-                self.large.abort_upload_of(cx, from, &send, turn);
                 let refusal = Refusal::AddressFull(send.message.address.clone());
-                if let Some(transaction) = send.transaction {
-                    self.transactions
-                        .fail_transaction(cx, from, transaction, refusal.clone());
-                }
-                Err(refusal)
+                Err(self.discard_send(from, &send, refusal, turn))
             }
             DiskFullPolicy::Drop => {
                 self.large.abort_upload_of(&mut self.cx, from, &send, turn);

@@ -4,6 +4,7 @@
 pub(crate) mod address_full;
 mod disk_budget;
 mod disk_full;
+mod no_replica;
 pub(crate) mod producer_credit;
 
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use disk_full::FullDisk;
 use producer_credit::CreditRequests;
 
 pub use disk_budget::DiskSpace;
+pub(crate) use no_replica::refusal_without_replica;
 
 /// Which limits are reached, and which producers wait for them.
 #[derive(Debug, Default)]
@@ -25,6 +27,8 @@ pub(crate) struct FlowControl {
     disk_budget: DiskBudget,
     /// Full addresses for which a producer waits.
     blocking: OrderedMap<AddressId, Arc<str>>,
+    /// A producer has been blocked by [`Block::NoReplica`](hind_model::event::Block::NoReplica).
+    awaits_replica: bool,
     credit_requests: CreditRequests,
     /// Limits the rate of log lines about `global-max-size`.
     global_limit: RateLimitedCondition,

@@ -11,6 +11,7 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::ordered::OrderedMap;
 
 use super::FlowControl;
+use super::no_replica::must_block;
 use crate::context::Context;
 use crate::paging::PageStore;
 use crate::turn::Turn;
@@ -75,12 +76,14 @@ impl FlowControl {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let refusal = match self.blocking_reason(cx, pages, &request) {
+        let refusal = match self.blocking_reason(cx, pages, from, &request) {
             Ok(Some(_)) if self.credit_requests.count(from) >= cx.settings.limits.rooms => {
                 Refusal::LimitReached("producers that wait for credit")
             }
             Ok(Some(block)) => {
-                if let Some(id) = cx.state.addresses.id(split_fqqn(&request.address).0) {
+                if block == Block::NoReplica {
+                    self.awaits_replica = true;
+                } else if let Some(id) = cx.state.addresses.id(split_fqqn(&request.address).0) {
                     self.note_waiting(cx, id, &block, turn);
                 }
                 let list = self.credit_requests.waiting.entry(block).or_default();
@@ -139,6 +142,7 @@ impl FlowControl {
         &self,
         cx: &Context,
         pages: &PageStore,
+        from: ConnectionId,
         request: &CreditRequest,
     ) -> Result<Option<Block>, Refusal> {
         let (name, _) = split_fqqn(&request.address);
@@ -150,6 +154,9 @@ impl FlowControl {
                 Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),
                 Some(DiskFullPolicy::Drop) => {}
             }
+        }
+        if must_block(cx, from) {
+            return Ok(Some(Block::NoReplica));
         }
         let Some(address) = cx.state.addresses.named(name) else {
             return Ok(None);

@@ -15,7 +15,7 @@ use hind_model::ordered::OrderedSet;
 use super::operation::{Call, Outcome};
 use super::relocate::Subject;
 use super::request::Reply;
-use super::{Management, send_reply};
+use super::{Management, reply_waits, send_reply};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::paging::Depager;
@@ -147,6 +147,8 @@ impl BulkOperation {
 pub(crate) struct Pending {
     pub session: SessionId,
     pub reply: Option<Reply>,
+    /// The operation may change something.
+    pub is_change: bool,
     pub bulk: BulkOperation,
 }
 
@@ -229,7 +231,9 @@ impl Management {
         }
         let from = pending.bulk.from;
         let (outcome, is_truncated) = finish_bulk_operation(&router.cx.state, pending.bulk, turn);
-        router.cx.wait_for_everything(from, turn);
+        if reply_waits(&router.cx.gate, pending.is_change) {
+            router.cx.wait_for_everything(from, turn);
+        }
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // There is no reply if the client has disconnected or may not send to the reply address.
         let _ = send_reply(router, from, pending.session, reply, outcome, turn);

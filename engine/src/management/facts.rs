@@ -50,6 +50,27 @@ pub enum Backup {
     InSync,
     /// It waits for the lock of the shared store and may take over.
     Waiting,
+    /// As [`Absent`](Self::Absent), and acknowledgements wait for one (`min-in-sync` 2).
+    #[doc(hidden)]
+    AwaitedAbsent,
+    /// As [`Copying`](Self::Copying), and acknowledgements wait until it is in sync (`min-in-sync` 2).
+    #[doc(hidden)]
+    AwaitedCopying,
+    /// This broker is a spare: it waits for the place of the replica.
+    #[doc(hidden)]
+    Spare,
+}
+
+impl Backup {
+    /// Whether acknowledgements wait until a backup is in sync.
+    pub(crate) const fn is_awaited(self) -> bool {
+        matches!(self, Self::AwaitedAbsent | Self::AwaitedCopying)
+    }
+
+    /// Whether a backup is connected to this broker, or waits for its store.
+    pub(crate) const fn is_present(self) -> bool {
+        !matches!(self, Self::Absent | Self::AwaitedAbsent | Self::Spare)
+    }
 }
 
 /// How this node's scale-down has ended.

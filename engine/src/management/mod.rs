@@ -56,6 +56,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::context::callers::Concluded;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::gate::Gate;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
@@ -337,6 +338,7 @@ impl Management {
             list,
             ..
         } = executed;
+        let is_change = request.as_ref().is_some_and(query::may_change);
         if let Some(request) = &request {
             if router.cx.settings.audit.base || router.cx.settings.audit.resource {
                 let end = if outcome.is_ok() {
@@ -346,8 +348,8 @@ impl Management {
                 };
                 audit_end(router.cx, from, request, end, turn);
             }
-            if matches!(request.ask, Ask::Operation(..)) {
-                // The reply waits for all that the operation has changed, in whichever client's name.
+            if matches!(request.ask, Ask::Operation(..)) && reply_waits(&router.cx.gate, is_change)
+            {
                 router.cx.wait_for_everything(from, turn);
             }
         }
@@ -355,6 +357,7 @@ impl Management {
             self.bulk_operations.push_back(Pending {
                 session,
                 reply,
+                is_change,
                 bulk,
             });
             return Ok(());
@@ -367,6 +370,7 @@ impl Management {
             from,
             session,
             reply,
+            is_change,
             content: list.map_or(Content::Known(outcome), Content::List),
         });
         Ok(())
@@ -384,6 +388,12 @@ impl operation::Call<'_, '_> {
             closes: self.closes,
         }
     }
+}
+
+/// Whether the reply to an operation waits for all that it has changed, in whichever client's name. At a stalled gate, an
+/// operation that only reads does not wait.
+fn reply_waits(gate: &Gate, is_change: bool) -> bool {
+    is_change || !gate.is_stalled()
 }
 
 /// Passes the outcome to its query, or sends it to the reply address if the request named one.

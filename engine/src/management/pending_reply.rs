@@ -6,7 +6,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use super::operation::{Look, Outcome};
 use super::request::Reply;
 use super::view::ListJob;
-use super::{Management, send_reply};
+use super::{Management, reply_waits, send_reply};
 use crate::bridge::Bridges;
 use crate::context::Context;
 use crate::routing::Router;
@@ -18,6 +18,8 @@ pub(super) struct PendingReply {
     pub from: ConnectionId,
     pub session: SessionId,
     pub reply: Option<Reply>,
+    /// The operation may change something.
+    pub is_change: bool,
     pub content: Content,
 }
 
@@ -72,7 +74,9 @@ impl Management {
             }
         };
         let from = pending.from;
-        router.cx.wait_for_everything(from, turn);
+        if reply_waits(&router.cx.gate, pending.is_change) {
+            router.cx.wait_for_everything(from, turn);
+        }
         // There is no reply if the client has disconnected or may not send to the reply address.
         let _ = send_reply(router, from, pending.session, pending.reply, outcome, turn);
         router.cx.end_job(Some(from), turn);

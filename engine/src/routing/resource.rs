@@ -116,7 +116,7 @@ impl Router<'_> {
             asked => asked,
         };
         self.ensure_address(Some(from), name, routing, auto_created, turn);
-        if exists {
+        if exists && !(auto_created && self.cx.gate.is_stalled()) {
             // Another client may have created it, and its record may not be durable yet.
             self.cx.wait_for_everything(from, turn);
         }

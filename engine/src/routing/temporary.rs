@@ -41,7 +41,7 @@ impl Router<'_> {
     ) {
         let address = self.cx.state.addresses.get(id);
         if address.is_some_and(|address| address.record.temporary && address.queues.is_empty()) {
-            self.delete_address(from, id, turn);
+            self.delete_address(self.cx.gate.unless_stalled(from), id, turn);
         }
     }
 

@@ -36,6 +36,11 @@ pub(super) fn clients(cx: &Context) -> impl Iterator<Item = ConnectionId> {
     })
 }
 
+/// Whether any of the [`clients`] is left.
+pub(crate) fn has_clients(cx: &Context) -> bool {
+    clients(cx).next().is_some()
+}
+
 /// Tells the clients that are not in `told` to leave, and returns whether any client is left.
 pub(super) fn dismiss(
     cx: &Context,

@@ -27,6 +27,7 @@ use crate::context::Context;
 use crate::management::facts::ScaleDownEnd;
 use crate::routing::Router;
 use crate::turn::Turn;
+pub(crate) use clients::has_clients;
 use departure::Departure;
 pub(crate) use link::Dialer;
 use link::TargetLink;

@@ -207,7 +207,7 @@ impl LargeCommits {
 
     /// Whether a commit can take its next step.
     pub(crate) fn is_ready(&self, cx: &Context) -> bool {
-        self.must_join || self.commits.iter().any(|it| cx.gate.is_open(it.awaited))
+        self.must_join || self.commits.iter().any(|it| it.is_due(cx))
     }
 
     /// Takes one step of one commit.
@@ -216,7 +216,7 @@ impl LargeCommits {
             join_all(router.cx, turn);
         }
         let mut commits = self.commits.iter();
-        let ready = commits.position(|it| router.cx.gate.is_open(it.awaited));
+        let ready = commits.position(|it| it.is_due(router.cx));
         let Some(mut commit) = ready.and_then(|at| self.commits.remove(at)) else {
             return;
         };
@@ -296,6 +296,12 @@ impl Requester {
 }
 
 impl LargeCommit {
+    /// Whether the next step may be taken. At a stalled gate it is not delayed: the client's connection cannot close, nor the
+    /// broker stop, before the commit has ended.
+    fn is_due(&self, cx: &Context) -> bool {
+        cx.gate.is_open(self.awaited) || cx.gate.is_stalled()
+    }
+
     fn new(id: u128, requester: Option<Requester>, parts: Vec<PreparedId>, phase: Phase) -> Self {
         Self {
             id,

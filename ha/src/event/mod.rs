@@ -79,6 +79,12 @@ pub enum HaEvent {
     LeaseOver,
     /// The lease was renewed, and client traffic resumes.
     AnswersAgain,
+    /// No replica is in sync, and `min-in-sync` is 2: acknowledgements wait.
+    #[doc(hidden)]
+    AwaitsReplica,
+    /// A replica is in sync again, after [`AwaitsReplica`](Self::AwaitsReplica).
+    #[doc(hidden)]
+    AcknowledgesAgain,
     /// An operator has forced the activation. What the peer acknowledged alone is missing until it returns.
     Forced {
         /// The highest epoch known here before.

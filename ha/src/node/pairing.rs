@@ -53,7 +53,7 @@ impl Node {
             "§2: the epoch never falls within one node id"
         );
         self.storage.allow_level(pair.replica_level());
-        self.engine.set_backup_state(pair.backup());
+        self.engine.set_backup_state(pair.backup_state());
         self.engine.set_epoch(state.epoch);
         if let Some(topology) = pair.topology_update(state) {
             effects.topology = Some(topology);
@@ -259,7 +259,10 @@ impl Node {
     pub(super) fn finish_active(&mut self, now: Now, is_frozen: bool, effects: &mut Effects) {
         let replication = self.replication.as_mut().expect(PAIRED);
         replication.release_deferred_deletes(self.storage.stored(), self.engine.state(), effects);
-        replication.confirm_merge(self.engine.gate().durable(), effects);
+        // A9 does not apply: the merging broker can become the replica only afterwards.
+        let merged = replication.durable(self.storage.stored());
+        replication.confirm_merge(merged.max(self.engine.gate().durable()), effects);
+        replication.report_replica_wait(now.monotonic, effects);
         if replication.advance_feed(&mut self.storage, &self.scrub, effects) {
             self.decide(now, effects, Pair::live);
         }

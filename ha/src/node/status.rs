@@ -86,10 +86,16 @@ impl Node {
         let is_backup = match (&self.settings.store, &self.settings.pair) {
             _ if self.activation.serves() => false,
             (Some(store), _) => !store.primary,
-            // A primary is a backup while it follows its peer.
+            // A primary is a backup while it follows its peer, or waits as a spare.
             (None, Some(pair)) => {
                 let role = self.role();
-                !pair.primary || matches!(role, Some(Role::Joining { .. } | Role::Replica { .. }))
+                let is_spare = self
+                    .replication
+                    .as_ref()
+                    .is_some_and(|it| it.pair().is_spare());
+                !pair.primary
+                    || is_spare
+                    || matches!(role, Some(Role::Joining { .. } | Role::Replica { .. }))
             }
             (None, None) => false,
         };

@@ -29,6 +29,7 @@ mod isolation;
 mod lease;
 mod level;
 mod lifecycle;
+mod min_in_sync;
 mod network_check;
 mod options;
 mod order;

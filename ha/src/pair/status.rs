@@ -7,6 +7,18 @@ use super::{Pair, Role};
 use crate::status::PairStatus;
 
 impl Pair {
+    /// The state of the backup for the engine, with whether acknowledgements wait for it (A9), or that this broker is a spare.
+    pub(crate) fn backup_state(&self) -> Backup {
+        let may_have_clients = self.serves() || matches!(self.role, Role::Ended);
+        let is_awaited = may_have_clients && self.lacks_required_replica();
+        match self.backup() {
+            Backup::Absent if is_awaited => Backup::AwaitedAbsent,
+            Backup::Copying if is_awaited => Backup::AwaitedCopying,
+            Backup::Absent if self.is_spare() => Backup::Spare,
+            other => other,
+        }
+    }
+
     /// The status without the parts that need the journal.
     pub(crate) fn status(&self) -> PairStatus {
         let own_state = match self.role {
@@ -14,13 +26,13 @@ impl Pair {
             Role::Replica { .. } | Role::Joining { .. } | Role::Merging { .. } => {
                 Some(Backup::Copying)
             }
-            _ => None,
+            _ => self.is_spare().then_some(Backup::Spare),
         };
         let has_asked = !self.arbiter_answers() || self.registered_epoch() > 0;
         let asks = self.is_arbitrated() && own_state.is_none() && has_asked;
         PairStatus {
             shares_store: false,
-            replica: own_state.unwrap_or_else(|| self.backup()),
+            replica: own_state.unwrap_or_else(|| self.backup_state()),
             lag: None,
             awaited: None,
             is_suspended: self.is_suspended(),

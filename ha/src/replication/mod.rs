@@ -9,6 +9,7 @@ mod file_replication;
 mod merge;
 mod replica;
 mod replica_files;
+mod replica_wait;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,6 +34,7 @@ use feed::Feed;
 use merge::{IncomingMerge, OutgoingMerge};
 use replica::Stream;
 pub(crate) use replica::StreamEnd;
+use replica_wait::ReplicaWait;
 
 #[doc(hidden)]
 pub use crate::compat::replication::*;
@@ -52,6 +54,7 @@ pub(crate) struct Replication {
     is_handing_over: bool,
     /// Set while the lease has expired: the gate stays at this position.
     suspended_at: Option<Position>,
+    replica_wait: ReplicaWait,
     /// The events of links, until the journal is recovered.
     early: Option<Vec<(LinkId, PeerEvent)>>,
     /// Requests that came behind a `Hello` that the machine has not handled yet.
@@ -78,6 +81,7 @@ impl Replication {
             frozen: None,
             is_handing_over: false,
             suspended_at: None,
+            replica_wait: ReplicaWait::default(),
             early: Some(Vec::new()),
             behind_hello: Vec::new(),
             stream: Stream::default(),
@@ -101,12 +105,14 @@ impl Replication {
         &mut self.pair
     }
 
-    /// When the pair's state machine or a repair needs a turn.
+    /// When the pair's state machine, a repair or the log needs a turn.
     pub fn deadline(&self) -> Option<Instant> {
+        let warning = self.replica_wait.deadline().filter(|_| self.pair.serves());
         self.pair
             .deadline()
             .into_iter()
             .chain(self.repairs.deadline())
+            .chain(warning)
             .min()
     }
 
@@ -202,9 +208,20 @@ impl Replication {
         replicated.into_iter().chain(self.suspended_at).min()
     }
 
-    /// The position up to which the gate may open, if this broker has `stored` so much.
+    /// The position that no takeover can lose, if this broker has `stored` so much. The gate may open up to it, unless A9
+    /// applies.
     pub fn durable(&self, stored: Position) -> Position {
         self.gate_limit().map_or(stored, |limit| limit.min(stored))
+    }
+
+    /// The end of a turn: logs that acknowledgements wait for a replica (A9), or no longer do.
+    pub fn report_replica_wait(&mut self, now: Instant, effects: &mut Effects) {
+        if self.pair.serves() {
+            let waits = self.pair.lacks_required_replica();
+            effects
+                .turnings
+                .extend(self.replica_wait.update(waits, now));
+        }
     }
 
     /// Begins or ends a hand-over. Returns the input that is held back no longer.

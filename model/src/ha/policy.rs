@@ -61,7 +61,7 @@ pub struct Replication {
     pub arbiter: Arbiter,
     /// What an active broker without an in-sync backup does when the arbiter is unreachable. Hind's own; default `stop`.
     pub arbiter_loss: ArbiterLoss,
-    /// `min-in-sync`, 1 (default) or 2. Hind's own; it has no effect, and the value 2 gives a warning.
+    /// `min-in-sync`, 1 (default) or 2. Hind's own; with 2, nothing is acknowledged while no backup is in sync.
     pub min_in_sync: u32,
     /// What becomes of messages that only one side accepted during a split. Hind's own; default `auto`.
     pub merge_policy: MergePolicy,

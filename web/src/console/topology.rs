@@ -133,7 +133,13 @@ fn own(status: &Status) -> Node {
     let pair = status.pair.as_ref();
     let (state, tone) = match status.role {
         Role::Active if pair.is_some_and(|pair| pair.is_suspended) => ("suspended", "bad"),
+        Role::Active if pair.is_some_and(|pair| pair.replica.is_awaited()) => {
+            ("waits for a replica", "bad")
+        }
         Role::Active => ("active", "good"),
+        Role::Passive if pair.is_some_and(|pair| pair.replica == Replica::Spare) => {
+            ("spare", "info")
+        }
         Role::Passive => ("passive", "info"),
         role => (role.name(), "warning"),
     };
@@ -155,11 +161,16 @@ fn own(status: &Status) -> Node {
 
 fn peer(pair: &Pair, own: Role) -> Node {
     let (state, tone) = match (pair.replica, own) {
-        (Replica::Absent, _) => ("missing", "warning"),
+        (Replica::Absent | Replica::AwaitedAbsent, _) => ("missing", "warning"),
         (_, Role::Passive) => ("active", "good"),
         _ => ("passive", "info"),
     };
-    let title = if pair.is_primary { "Backup" } else { "Primary" };
+    let title = match (pair.replica, pair.is_primary) {
+        // The active broker of a spare may have either role.
+        (Replica::Spare, _) => "Peer",
+        (_, true) => "Backup",
+        (_, false) => "Primary",
+    };
     node(
         title,
         state,
@@ -170,8 +181,9 @@ fn peer(pair: &Pair, own: Role) -> Node {
 
 fn link(pair: &Pair, epoch: u64) -> Node {
     let (state, tone) = match pair.replica {
-        Replica::Absent => ("no contact", "bad"),
-        Replica::Synchronizing => ("synchronizing", "warning"),
+        Replica::Absent | Replica::AwaitedAbsent => ("no contact", "bad"),
+        Replica::Synchronizing | Replica::AwaitedSynchronizing => ("synchronizing", "warning"),
+        Replica::Spare => ("place taken", "info"),
         Replica::InSync if pair.shares_store => ("ready", "good"),
         Replica::InSync => ("in sync", "good"),
     };

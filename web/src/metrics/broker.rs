@@ -83,7 +83,7 @@ fn health(text: &mut Text, status: &Status) {
     let roles = Role::ALL.map(|role| (role.name(), role == status.role));
     text.by_label(("artemis_role", "role"), "1 for the current role", roles);
     let holds = |condition| faults.iter().any(|it| it.condition == condition);
-    let causes = Condition::ALL.map(|condition| (condition.name(), holds(condition)));
+    let causes = Condition::every().map(|condition| (condition.name(), holds(condition)));
     text.by_label(
         ("artemis_fault", "cause"),
         "1 for each cause that /healthz names",
@@ -147,7 +147,7 @@ fn resources(text: &mut Text, status: &Status) {
 }
 
 fn replication(text: &mut Text, pair: &Pair) {
-    let states = Replica::ALL.map(|state| (state.name(), state == pair.replica));
+    let states = Replica::named().map(|state| (state.name(), state.name() == pair.replica.name()));
     let help = "1 for the current state of the passive broker";
     text.by_label(("artemis_replica_state", "state"), help, states);
     let help = "Journal records that the replica has not synced";

@@ -50,6 +50,12 @@ pub enum Condition {
     PeerMissing,
     /// The arbiter does not answer.
     ArbiterUnreachable,
+    /// Acknowledgements wait until a replica is in sync.
+    #[doc(hidden)]
+    MinInSync,
+    /// The passive broker is a spare.
+    #[doc(hidden)]
+    Spare,
 }
 
 /// How bad a [`Fault`] is, in rising order.
@@ -66,7 +72,7 @@ pub enum Severity {
 }
 
 impl Condition {
-    /// All conditions.
+    /// The conditions of a broker without spares or `min-in-sync`.
     pub const ALL: [Self; 13] = [
         Self::TurnStuck,
         Self::JournalStuck,
@@ -82,6 +88,11 @@ impl Condition {
         Self::PeerMissing,
         Self::ArbiterUnreachable,
     ];
+
+    /// All conditions.
+    pub(crate) fn every() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::MinInSync, Self::Spare])
+    }
 
     /// The name in metrics and health reports.
     pub const fn name(self) -> &'static str {
@@ -99,6 +110,8 @@ impl Condition {
             Self::ReplicaSynchronizing => "replica-synchronizing",
             Self::PeerMissing => "peer-missing",
             Self::ArbiterUnreachable => "arbiter-unreachable",
+            Self::MinInSync => "min-in-sync",
+            Self::Spare => "spare",
         }
     }
 
@@ -118,10 +131,12 @@ impl Status {
         let faults = [
             self.stuck_turn(),
             self.stuck_journal(),
+            pair.and_then(|pair| pair.spare_fault(self.role)),
             self.role_fault(),
             pair.and_then(Pair::lease_fault),
             self.acceptor_fault(),
             self.disk_fault(),
+            pair.and_then(|pair| pair.min_in_sync_fault(self.role)),
             pair.and_then(|pair| pair.replica_fault(self.role)),
             self.stuck_replica(),
             pair.and_then(Pair::arbiter_fault),
@@ -169,7 +184,7 @@ impl Status {
         let busy = self.replica_busy.filter(|busy| *busy >= STUCK_AFTER)?;
         let text = format!(
             "Acknowledgements have waited for the replica for {:.1} s. Check its disk and the connection to it; if it is \
-             stopped, this broker continues alone.",
+             stopped, this broker continues alone, unless min-in-sync is 2.",
             busy.as_secs_f64()
         );
         Some(Condition::ReplicaStuck.fault(Severity::Degraded, text))
@@ -236,25 +251,42 @@ impl Pair {
         self.is_suspended.then(fault)
     }
 
+    fn spare_fault(&self, role: Role) -> Option<Fault> {
+        let text = "This broker is a spare: another one is the replica. It cannot take over, and becomes the replica when \
+                    that place is free.";
+        let fault = || Condition::Spare.fault(Severity::Standby, text);
+        (role == Role::Passive && self.replica == Replica::Spare).then(fault)
+    }
+
+    /// The broker stays ready: no other serves in its place, consumers are served, and the replica must reach it.
+    fn min_in_sync_fault(&self, role: Role) -> Option<Fault> {
+        let text = "No replica is in sync, and min-in-sync is 2: durable sends and commits are not confirmed until one is. \
+                    To serve from one disk, set min-in-sync to 1 and restart.";
+        let fault = || Condition::MinInSync.fault(Severity::Degraded, text);
+        (role == Role::Active && self.replica.is_awaited()).then(fault)
+    }
+
     fn replica_fault(&self, role: Role) -> Option<Fault> {
         let peer = self.peer_address.as_ref();
         let at = peer.map_or_else(String::new, |peer| format!(" at {peer}"));
         let (condition, text) = match (role, self.replica) {
-            (Role::Starting | Role::Stopping, _) | (_, Replica::InSync) => return None,
-            (Role::Active, Replica::Absent) => (
+            (Role::Starting | Role::Stopping, _) | (_, Replica::InSync | Replica::Spare) => {
+                return None;
+            }
+            (Role::Active, Replica::Absent | Replica::AwaitedAbsent) => (
                 Condition::ReplicaMissing,
                 format!(
                     "The replica{at} is missing, so no broker can take over from this one. Start it, or check the connection."
                 ),
             ),
-            (Role::Passive, Replica::Absent) => (
+            (Role::Passive, Replica::Absent | Replica::AwaitedAbsent) => (
                 Condition::PeerMissing,
                 format!(
                     "The peer{at} is not known to be active, and this broker has not taken over. Start the peer, or check the \
                      connection; the log says what this broker waits for."
                 ),
             ),
-            (Role::Active | Role::Passive, Replica::Synchronizing) => (
+            (_, Replica::Synchronizing | Replica::AwaitedSynchronizing) => (
                 Condition::ReplicaSynchronizing,
                 "The replica is catching up, and cannot take over yet.".to_owned(),
             ),

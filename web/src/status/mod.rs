@@ -101,6 +101,15 @@ pub enum Replica {
     Synchronizing,
     /// It can take over: it is in sync, or waits for the lock of the shared store.
     InSync,
+    /// As [`Absent`](Self::Absent), and acknowledgements wait for a replica (`min-in-sync` 2).
+    #[doc(hidden)]
+    AwaitedAbsent,
+    /// As [`Synchronizing`](Self::Synchronizing), and acknowledgements wait until it is in sync (`min-in-sync` 2).
+    #[doc(hidden)]
+    AwaitedSynchronizing,
+    /// This broker is a spare: it is in contact with the active one, and waits for the place of the replica.
+    #[doc(hidden)]
+    Spare,
 }
 
 /// How far a replica is behind.
@@ -179,15 +188,26 @@ impl Role {
 }
 
 impl Replica {
-    /// All states.
+    /// The states of a pair without spares or `min-in-sync`.
     pub const ALL: [Self; 3] = [Self::Absent, Self::Synchronizing, Self::InSync];
+
+    /// One state for each [name](Self::name).
+    pub(crate) fn named() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::Spare])
+    }
+
+    /// Whether acknowledgements wait until it is in sync.
+    pub(crate) const fn is_awaited(self) -> bool {
+        matches!(self, Self::AwaitedAbsent | Self::AwaitedSynchronizing)
+    }
 
     /// The name in metrics and health reports.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Absent => "absent",
-            Self::Synchronizing => "synchronizing",
+            Self::Absent | Self::AwaitedAbsent => "absent",
+            Self::Synchronizing | Self::AwaitedSynchronizing => "synchronizing",
             Self::InSync => "in-sync",
+            Self::Spare => "spare",
         }
     }
 }

@@ -84,6 +84,10 @@ subject! {
         meaning: "Neither the arbiter nor the passive broker renewed the active broker's lease. Client traffic is \
             suspended until one does.",
         action: "Check the connections to the arbiter and the peer.";
+    AWAITING_REPLICA = HIND5012, Warn,
+        meaning: "`min-in-sync` is 2, and no backup has been in sync for 2 s. Durable sends and commits \
+            [wait](../guides/ha.md#never-on-one-disk) until one is.",
+        action: "Start a backup, or check the connection to it. To serve from one disk, set `min-in-sync` to 1 and restart.";
     PORT_STAYS_OPEN = HIND5020, Warn,
         meaning: "The acceptor that the peer connects to has `whilePassive=closed`, but listens: under `safe-standby` the \
             active broker takes a closed port for a dead peer.",

@@ -560,9 +560,8 @@ fn only_a_pair_without_an_arbiter_or_a_policy_is_warned_of() {
 #[test]
 fn a_setting_without_effect_is_noted_unless_it_asks_for_what_happens_anyway() {
     for (role, name, value, level) in [
-        ("primary", "min-in-sync", "2", Some(Level::Warn)),
-        ("backup", "min-in-sync", "2", Some(Level::Warn)),
-        ("primary", "min-in-sync", "1", None),
+        ("primary", "min-in-sync", "2", None),
+        ("backup", "min-in-sync", "2", None),
         (
             "primary",
             "check-for-active-server",

@@ -16,7 +16,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     }),
     operation("forceFailover", |call, (), _| {
         let management = &mut call.management;
-        if matches!(management.backup, Backup::Absent | Backup::Copying) {
+        if !matches!(management.backup, Backup::InSync | Backup::Waiting) {
             return Err(Failure::new(
                 "Cannot fail over: no backup is in sync or waiting for the shared store",
             ));
@@ -67,7 +67,7 @@ impl Management {
     pub(in crate::management) fn network_topology(&self) -> Json {
         let topology = &self.topology;
         let backup = topology.backup.as_ref();
-        let backup = backup.filter(|_| self.backup != Backup::Absent);
+        let backup = backup.filter(|_| self.backup.is_present());
         let own = shown(&topology.node_id, topology.active.as_ref(), backup);
         let others = topology.members.iter();
         let others =

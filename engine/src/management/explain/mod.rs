@@ -14,6 +14,7 @@ mod waiting;
 use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
 
+use super::facts::Backup;
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Outcome};
 use super::query::Availability;
@@ -102,6 +103,7 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
         missing::report(&cx.state, &asked, &mut report);
         permissions::check_missing(cx, &asked, user, call.turn.now.wall, &mut report);
     }
+    producers::check_replica(call.management.backup, &mut report);
     // An upper bound, so that a turn runs few explanations.
     let queues = cx.state.queues.count();
     let examined = (cx.client_count() + queues + queue.map_or(0, Queue::len)).min(EXAMINED_MAX);
@@ -115,6 +117,10 @@ impl Call<'_, '_> {
     pub(super) fn explain_inactive(&self, parameters: &[Json], state: &Availability) -> Json {
         let mut report = Report::new(Arguments(parameters).text(0).unwrap_or_default());
         let topology = self.management.topology().filter(|it| !it.is_here);
+        let role = match self.management.backup {
+            Backup::Spare => "a spare backup",
+            _ => "passive",
+        };
         match (state, topology.and_then(|it| it.active.as_ref())) {
             (Availability::Suspended, _) => report.add(
                 "suspended",
@@ -123,7 +129,7 @@ impl Call<'_, '_> {
             ),
             (_, Some(active)) => report.add(
                 "standby",
-                format!("This broker is passive and serves no clients. The active broker is {active}."),
+                format!("This broker is {role} and serves no clients. The active broker is {active}."),
                 format!(
                     "hind why --url {} -- {}",
                     quoted(&format!("tcp://{active}")),

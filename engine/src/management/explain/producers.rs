@@ -7,6 +7,7 @@ use super::finding::{Report, counted, excerpt, manage, named, update};
 use super::{RECENT, Subject};
 use crate::address::full_policy::{Admission, reached};
 use crate::flow_control::address_full::admission_of;
+use crate::management::facts::Backup;
 use crate::notice::DiskLimit;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
@@ -14,6 +15,26 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     address_full(of, report);
     disk_full(of, report);
     unrouted(of, report);
+}
+
+/// `min-in-sync` 2 without a replica. It also holds up the creation of a missing queue.
+pub(super) fn check_replica(backup: Backup, report: &mut Report) {
+    let (state, remedy) = match backup {
+        Backup::AwaitedAbsent => (
+            "no backup is connected",
+            "Start a backup, or check the connection to it. To serve from one disk, set min-in-sync to 1 and restart.",
+        ),
+        Backup::AwaitedCopying => (
+            "the backup is still catching up",
+            "Wait until the backup is in sync.",
+        ),
+        _ => return,
+    };
+    let text = format!(
+        "min-in-sync is 2, and {state}. Durable messages are neither confirmed to their producers nor delivered, and \
+         commits wait."
+    );
+    report.add("min-in-sync", text, remedy);
 }
 
 /// The settings that keep all messages out of the queue.

@@ -256,7 +256,7 @@ fn is_harmless(operation: &str) -> bool {
     prefixes.any(|prefix| operation.starts_with(prefix))
 }
 
-fn may_change(request: &Request) -> bool {
+pub(super) fn may_change(request: &Request) -> bool {
     matches!(&request.ask, Ask::Operation(name, _) if !is_harmless(name))
 }
 

@@ -246,6 +246,7 @@ impl Call<'_, '_> {
                 {
                     *awaited += 1;
                     self.management.bulk_operations.push_back(Pending {
+                        is_change: false,
                         session: place,
                         reply: None,
                         bulk,

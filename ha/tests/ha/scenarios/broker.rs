@@ -35,7 +35,7 @@ use crate::scenarios::large_files::{LargeFiles, part, patch};
 pub(crate) struct Broker {
     pub(crate) node: Node,
     pub(crate) settings: ClusteredSettings,
-    options: PairOptions,
+    pub(crate) options: PairOptions,
     /// The seed of its first run.
     seed: Seed,
     pub(crate) now: Now,

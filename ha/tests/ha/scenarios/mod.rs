@@ -40,6 +40,7 @@ mod management;
 mod membership;
 mod merge;
 mod merge_resources;
+mod min_in_sync;
 mod non_destructive;
 mod openwire;
 mod operations;

@@ -18,7 +18,7 @@ use crate::scenarios::broker::{Broker, message};
 
 const MACHINE: u64 = 9;
 
-fn settings(trigger: ScaleDownTrigger) -> Settings {
+pub(crate) fn settings(trigger: ScaleDownTrigger) -> Settings {
     let connector = |host: &str| Connector {
         name: host.to_owned(),
         host: host.to_owned(),

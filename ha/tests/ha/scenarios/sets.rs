@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_engine::management::facts::Backup;
 use hind_engine::storage::Level;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
@@ -237,6 +238,26 @@ impl Set {
         set.send(A);
         set
     }
+}
+
+#[test]
+fn with_min_in_sync_a_send_waits_until_a_spare_has_replaced_the_replica() {
+    let mut set = Set::start(PLAIN);
+    for broker in &mut set.brokers {
+        broker.options.min_in_sync = 2;
+    }
+    set.kill(&[A, B, C]);
+    [A, B, C].into_iter().for_each(|side| set.restart(side));
+    let state = |set: &Set, side: usize| set.brokers[side].node.status().pair.map(|it| it.replica);
+    assert_eq!(state(&set, C), Some(Backup::Spare));
+    set.kill(&[B]);
+    let ticket = set.begin_send(A);
+    set.pass(4_000);
+    assert_eq!(state(&set, A), Some(Backup::AwaitedAbsent));
+    assert!(!set.is_confirmed(A, ticket));
+    set.pass(2_000);
+    assert_eq!(state(&set, C), Some(Backup::InSync));
+    assert!(set.is_confirmed(A, ticket));
 }
 
 #[test]

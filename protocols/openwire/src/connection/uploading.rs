@@ -74,8 +74,9 @@ impl Connection {
     /// whose acknowledgements follow the frame and may free it.
     fn block_upload(&mut self, out: &mut Outbound) {
         if let (State::Connected(client), Some(upload)) = (&self.state, &mut self.upload) {
-            let stops =
-                |block: &Block| *block == Block::DiskFull || !client.consumers.any_consumes();
+            let stops = |block: &Block| {
+                !matches!(block, Block::AddressFull(_)) || !client.consumers.any_consumes()
+            };
             upload.set_blocked(self.block.as_ref().is_some_and(stops), &mut out.commands);
         }
     }
