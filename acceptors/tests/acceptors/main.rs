@@ -10,6 +10,7 @@ mod fence;
 mod group_commit;
 mod hand_over;
 mod monitor;
+mod passive_ports;
 mod released_api;
 #[path = "../toy/mod.rs"]
 mod toy;

@@ -330,3 +330,20 @@ fn a_cluster_connection_can_be_written_as_a_uri() {
     let errors = connection("udp://g").expect_err("another scheme");
     assert!(errors[0].contains("invalid address"), "{errors:?}");
 }
+
+#[test]
+fn while_passive_has_two_values_in_any_case_and_any_other_is_an_error() {
+    for (query, closes) in [
+        ("", None),
+        ("whilePassive=closed", Some(true)),
+        ("whilePassive=Closed", Some(true)),
+        ("whilePassive=REDIRECT", Some(false)),
+    ] {
+        let (acceptor, warnings) = acceptor(&format!("tcp://h:1?{query}"));
+        assert_eq!((acceptor.closes_while_passive(), warnings), (closes, vec![]));
+    }
+    for value in ["close", "required", ""] {
+        let errors = with_acceptor(&format!("tcp://h:1?whilePassive={value}")).expect_err(value);
+        assert!(errors[0].contains("one of closed, redirect"), "{errors:?}");
+    }
+}

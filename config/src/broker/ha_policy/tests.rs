@@ -112,6 +112,20 @@ fn a_replicated_pair_is_read_in_both_vocabularies() {
 }
 
 #[test]
+fn the_replacement_delay_is_five_seconds_unless_either_role_sets_it() {
+    for (role, millis) in [
+        ("<primary/>", 5000),
+        ("<primary><replacement-delay>0</replacement-delay></primary>", 0),
+        ("<backup><replacement-delay>700</replacement-delay></backup>", 700),
+    ] {
+        let policy = format!("<ha-policy><replication>{role}</replication></ha-policy>");
+        let (settings, findings) = core(&format!("{CONNECTORS}{CLUSTER}{policy}"));
+        assert!(findings.errors.is_empty(), "{:?}", findings.errors);
+        assert_eq!(settings.replacement_delay, Duration::from_millis(millis));
+    }
+}
+
+#[test]
 fn every_element_of_a_replicated_pair_has_its_place() {
     let backup = "<group-name>g</group-name><cluster-name>pair</cluster-name>\
         <max-saved-replicated-journals-size>-1</max-saved-replicated-journals-size><allow-failback>false</allow-failback>\
