@@ -49,7 +49,11 @@ fn a_standby_with_closed_ports_has_no_address_and_no_fault_until_it_takes_over()
     let status = backup.monitor().status();
     assert_eq!(status.acceptors[0].state, AcceptorState::Inactive);
     let faults = status.faults();
-    assert!(faults.iter().all(|it| it.condition != Condition::AcceptorDown));
+    assert!(
+        faults
+            .iter()
+            .all(|it| it.condition != Condition::AcceptorDown)
+    );
 
     drop(primary);
     let answer = send_and_receive(active(&backup), "served");

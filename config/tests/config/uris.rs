@@ -340,7 +340,10 @@ fn while_passive_has_two_values_in_any_case_and_any_other_is_an_error() {
         ("whilePassive=REDIRECT", Some(false)),
     ] {
         let (acceptor, warnings) = acceptor(&format!("tcp://h:1?{query}"));
-        assert_eq!((acceptor.closes_while_passive(), warnings), (closes, vec![]));
+        assert_eq!(
+            (acceptor.closes_while_passive(), warnings),
+            (closes, vec![])
+        );
     }
     for value in ["close", "required", ""] {
         let errors = with_acceptor(&format!("tcp://h:1?whilePassive={value}")).expect_err(value);

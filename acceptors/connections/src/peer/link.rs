@@ -70,8 +70,10 @@ async fn receive(
         loop {
             match decode(&mut input) {
                 Ok(Some(message)) => {
-                    if let Message::Hello(hello) = &message {
-                        peers.prepare_for_loss(id, hello);
+                    match &message {
+                        Message::Hello(hello) => peers.prepare_for_loss(id, hello),
+                        Message::ClosesPort => peers.prober.closes_port(id),
+                        _ => {}
                     }
                     events.push(PeerEvent::Said(message));
                 }

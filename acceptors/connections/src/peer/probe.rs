@@ -94,6 +94,13 @@ impl Prober {
         }
     }
 
+    /// The peer may refuse connections while it is passive. Its listener is looked for only while it is active.
+    pub fn closes_port(&self, id: LinkId) {
+        if let Some(link) = self.links.lock().get_mut(&id) {
+            link.closes_port = true;
+        }
+    }
+
     /// Whether the peer of this link is proven dead. Any failure but a refusal may be the network's.
     pub async fn is_refused(&self, id: LinkId, address: &str) -> bool {
         if id == LinkId::NONE {
@@ -225,6 +232,20 @@ mod tests {
         assert!(!prober.is_refused(LINK, &address).await);
         drop(listener);
         assert!(prober.is_refused(LINK, &address).await);
+    }
+
+    #[tokio::test]
+    async fn the_listener_of_a_peer_that_closes_its_port_is_found_when_it_becomes_active() {
+        let (listener, prober, address) = peer(11, &[11, 12, 13]).await;
+        let (prober, address) = (Arc::new(prober), Arc::from(address));
+        let found = || prober.links.lock()[&LINK].listener;
+        prober.closes_port(LINK);
+        prober.announced(LINK, &address, false);
+        prober.locate(LINK, &address, 1).await;
+        assert_eq!(found(), None);
+        prober.announced(LINK, &address, true);
+        prober.locate(LINK, &address, 2).await;
+        assert_eq!(found(), listener.local_addr().ok());
     }
 
     #[test]

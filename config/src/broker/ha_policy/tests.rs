@@ -115,8 +115,14 @@ fn a_replicated_pair_is_read_in_both_vocabularies() {
 fn the_replacement_delay_is_five_seconds_unless_either_role_sets_it() {
     for (role, millis) in [
         ("<primary/>", 5000),
-        ("<primary><replacement-delay>0</replacement-delay></primary>", 0),
-        ("<backup><replacement-delay>700</replacement-delay></backup>", 700),
+        (
+            "<primary><replacement-delay>0</replacement-delay></primary>",
+            0,
+        ),
+        (
+            "<backup><replacement-delay>700</replacement-delay></backup>",
+            700,
+        ),
     ] {
         let policy = format!("<ha-policy><replication>{role}</replication></ha-policy>");
         let (settings, findings) = core(&format!("{CONNECTORS}{CLUSTER}{policy}"));
