@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A replicated pair when a broker lacks file descriptors or its port."""
 
+import re
 import resource
 import socket
 from collections.abc import Callable
@@ -33,12 +34,14 @@ def test_a_backup_joins_a_primary_whose_clients_are_at_the_descriptor_limit(star
     assert 1 <= primary.log_text().count("Connection limit reached") <= 2
 
 
-def test_a_backup_whose_port_is_taken_does_not_log_that_it_has_started(hind: Path) -> None:
-    backup = Standby(hind, [*member(free_offset()), "--backup"])
+def test_a_safe_standby_backup_whose_own_port_is_taken_exits_and_does_not_log_that_it_has_started(hind: Path) -> None:
+    policy = "<replication><backup><isolation-policy>safe-standby</isolation-policy></backup></replication>"
+    backup = Standby(hind, [*member(free_offset()), "--backup"],
+                     configure=lambda xml: re.sub("<replication>.*</replication>", policy, xml, flags=re.DOTALL))
     with ExitStack() as stack:
         stack.push(backup)
         backup.create()
-        stack.enter_context(socket.create_server(("127.0.0.1", backup.port("stomp"))))
+        stack.enter_context(socket.create_server(("127.0.0.1", backup.port("core"))))
         backup.launch()
         wait_until(lambda: not backup.runs(), 60, "the end of the backup")
         assert "Address already in use" in backup.log_text()
