@@ -21,7 +21,7 @@ use hind_disk::parking::Parking;
 use hind_disk::store_lock::StoreLock;
 use hind_ha::input::Input;
 use hind_logging::catalogue::server;
-use hind_logging::line::Line;
+use hind_logging::line::{self, Line};
 use hind_logging::lines;
 use hind_logging::quota::Quota;
 use hind_startup::disks::{Disks, failing, prepare};
@@ -51,7 +51,7 @@ pub struct Broker;
 #[derive(Debug)]
 pub struct BrokerHandle {
     runtime: Option<Runtime>,
-    turn: Arc<Turn>,
+    context: Arc<SharedContext>,
     monitor: Arc<BrokerMonitor>,
     addresses: watch::Receiver<Vec<(String, SocketAddr)>>,
     /// Whether the acceptors take clients, and not only the peer.
@@ -121,7 +121,8 @@ impl Broker {
             let started = analyzer::start(analyzer, monitored);
             started.map_err(failing("the critical analyzer cannot be started"))?;
         }
-        let supervisor = Supervisor::new(options, context, kept, address_sender, began);
+        let supervisor =
+            Supervisor::new(options, Arc::clone(&context), kept, address_sender, began);
         let monitor = Arc::clone(&supervisor.monitor);
         let timer = Arc::clone(&turn);
         tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
@@ -143,7 +144,7 @@ impl Broker {
         drop(inside);
         Ok(BrokerHandle {
             runtime: Some(runtime),
-            turn,
+            context,
             monitor,
             addresses,
             serves,
@@ -299,12 +300,14 @@ fn store_lock(options: &BrokerOptions) -> Result<Option<Arc<StoreLock>>, StartEr
 
 fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, StartError> {
     let parking = Arc::clone(parking);
+    let label = line::thread_label();
     runtime::Builder::new_multi_thread()
         .worker_threads(options.workers.max(1))
         .max_blocking_threads(options.login.concurrency.max(1) + 4)
         .thread_keep_alive(Duration::from_secs(2))
         .thread_name("hind-worker")
         .thread_stack_size(1 << 20)
+        .on_thread_start(move || line::label_thread(label.clone()))
         .on_thread_park(move || parking.parked())
         .enable_all()
         .build()
@@ -409,7 +412,18 @@ impl BrokerHandle {
 
     /// Access to the node, for a program that embeds the broker.
     pub fn turn(&self) -> &Arc<Turn> {
-        &self.turn
+        &self.context.turn
+    }
+
+    pub(crate) fn context(&self) -> &Arc<SharedContext> {
+        &self.context
+    }
+
+    /// Runs a task until the broker ends.
+    pub(crate) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        if let Some(runtime) = &self.runtime {
+            runtime.spawn(task);
+        }
     }
 }
 

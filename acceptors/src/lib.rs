@@ -8,6 +8,8 @@
 #![forbid(unsafe_code)]
 
 pub mod broker;
+#[doc(hidden)]
+pub mod colocation;
 mod compat;
 pub mod http;
 pub mod reporter;

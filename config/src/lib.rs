@@ -162,10 +162,10 @@ fn settings_and_findings(
             read: &mut read_beside,
             variables,
         };
-        (
-            settings::read(&core, vocabulary, &mut source, &mut findings),
-            core,
-        )
+        let settings = broker::colocated::read(&core, &mut findings, |core, findings| {
+            settings::read(core, vocabulary, &mut source, findings)
+        });
+        (settings, core)
     });
     (settings, findings)
 }

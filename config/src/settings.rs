@@ -13,6 +13,7 @@ use hind_model::ha::policy::HaPolicy;
 use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};
 use crate::broker::bridges::BridgeContext;
+use crate::broker::colocated::Colocation;
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
 use crate::broker::discovery_groups::DiscoveryGroups;
@@ -102,6 +103,7 @@ pub struct Settings {
     pub jmx: Jmx,
     /// The engine's cluster settings, without the part that `cluster` holds.
     pub(crate) forwarding: ClusterSettings,
+    pub(crate) colocation: Colocation,
     pub(crate) plugins: BrokerPlugins,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
@@ -190,6 +192,7 @@ pub(crate) fn read(
         audit: Audit::default(),
         jmx: Jmx::read(core, findings),
         forwarding,
+        colocation: Colocation::None,
         plugins,
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::thread;
 
 use hind_acceptors::broker::{Broker, Ending};
+use hind_acceptors::colocation::Colocation;
 use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network_unless;
 use hind_instance::configuration::Remark;
@@ -69,6 +70,8 @@ impl Runner {
 
     fn run(&self, config: &Config) -> Result<(), Error> {
         config.notes.iter().for_each(Remark::log);
+        let settings = config.settings.clone();
+        let colocation = Colocation::start(Arc::new(move || settings.clone()), &config.options);
         let mut cut_off = false;
         while !*self.stop.borrow() && self.wait_for_network(config, cut_off)? {
             let node = assembly::node(&config.settings).map_err(|error| {
@@ -76,6 +79,7 @@ impl Runner {
             })?;
             let broker = Broker::start(config.options.clone(), node)
                 .map_err(|error| Error::failed(format!("Cannot start the broker: {error}")))?;
+            colocation.iter().for_each(|it| it.attach(&broker));
             let (ending, cause) = broker.serve_until(self.until_stop(), |open| {
                 self.publish(match open {
                     [] => State::Closed,

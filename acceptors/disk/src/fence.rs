@@ -150,6 +150,14 @@ impl Fence {
     }
 }
 
+/// Whether one broker holds all these directories as its shared store: they have a fence in common.
+#[doc(hidden)]
+pub fn is_one_store([journal, others @ ..]: [&Path; 3]) -> bool {
+    let fences = fences_in(journal).unwrap_or_default();
+    let mut names = fences.iter().filter_map(|it| it.file_name());
+    names.any(|name| others.iter().all(|it| it.join(name).is_dir()))
+}
+
 fn fences_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut fences = Vec::new();
     // An empty path stands for the working directory.

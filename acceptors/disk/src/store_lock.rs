@@ -398,6 +398,13 @@ fn parse(text: &str) -> Signature {
     }
 }
 
+/// Whether the last holder of the lock in `directory` was a broker of this node.
+#[doc(hidden)]
+pub fn is_signed_by(directory: &Path, node_id: &str) -> bool {
+    let path = StoreLock::new(directory, false, None).store_path;
+    read(&path).is_ok_and(|text| *parse(&text).node_id == *node_id)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,7 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //! One line for the log: its logger, level and text.
 
+use std::cell::RefCell;
+use std::sync::Arc;
+
 use hind_engine::audit::AuditLogger;
+
+thread_local! {
+    static LABEL: RefCell<Option<Arc<str>>> = const { RefCell::new(None) };
+}
+
+/// Ends this thread's lines with `[label]`, which tells the brokers of one process apart.
+#[doc(hidden)]
+pub fn label_thread(label: Option<Arc<str>>) {
+    LABEL.set(label);
+}
+
+/// This thread's label, for the threads that it starts.
+#[doc(hidden)]
+pub fn thread_label() -> Option<Arc<str>> {
+    // A line may be logged while the thread ends.
+    LABEL.try_with(|it| it.borrow().clone()).ok().flatten()
+}
 
 /// The logger that a line is written to. `log4j2.properties` sets levels by these names.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -91,13 +111,14 @@ impl Line {
 
     /// Writes the line to the log.
     pub fn log(&self) {
+        let label = thread_label().map_or_else(String::new, |it| format!(" [{it}]"));
         macro_rules! emit {
             ($target:expr) => {
                 match self.level {
-                    Level::Error => tracing::error!(target: $target, "{}", self.text),
-                    Level::Warn => tracing::warn!(target: $target, "{}", self.text),
-                    Level::Info => tracing::info!(target: $target, "{}", self.text),
-                    Level::Debug => tracing::debug!(target: $target, "{}", self.text),
+                    Level::Error => tracing::error!(target: $target, "{}{label}", self.text),
+                    Level::Warn => tracing::warn!(target: $target, "{}{label}", self.text),
+                    Level::Info => tracing::info!(target: $target, "{}{label}", self.text),
+                    Level::Debug => tracing::debug!(target: $target, "{}{label}", self.text),
                 }
             };
         }

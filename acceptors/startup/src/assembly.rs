@@ -24,8 +24,8 @@ use hind_system::entropy;
 
 use crate::global_max_size::GlobalMaxSize;
 use crate::options::{
-    AcceptorOptions, BrokerOptions, Directories, Domain, JournalOptions, LoginOptions, Machine,
-    Opening, Protocol, Served,
+    AcceptorOptions, BrokerOptions, Directories, Domain, Input, JournalOptions, LoginOptions,
+    Machine, Opening, Protocol, Served,
 };
 use crate::{pairing, passive_ports};
 
@@ -190,6 +190,15 @@ fn pair_options(settings: &Settings) -> PairOptions {
         replacement_delay: settings.replacement_delay,
         min_in_sync: replication.min_in_sync,
     }
+}
+
+/// The node's input for changed settings.
+#[doc(hidden)]
+pub fn configuration_input(settings: &Settings) -> Input {
+    Input::ClusteredConfiguration(Box::new(hind_model::settings::Clustered {
+        base: settings.node().engine.into(),
+        cluster: settings.cluster_settings(),
+    }))
 }
 
 /// The options of the protocol machines of outgoing connections.

@@ -7,6 +7,8 @@ mod compat;
 #[doc(hidden)]
 pub mod disks;
 pub mod global_max_size;
+#[doc(hidden)]
+pub mod hosted;
 pub mod network;
 pub mod options;
 pub mod pairing;

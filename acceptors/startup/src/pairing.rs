@@ -40,6 +40,8 @@ pub fn pair_settings(settings: &Settings) -> Option<PairSettings> {
         group: Arc::from(replication.group_name.as_deref().unwrap_or_default()),
         address: address(&connection.connector).into(),
         peer_address: match &connection.peers {
+            // The static connectors name other nodes.
+            _ if is_colocated(settings) => settings.hosted_for().map(Arc::from),
             Peers::Static { connectors, .. } => {
                 match brokers(connectors, &replication.arbiter).as_slice() {
                     [other] => Some(other.as_str().into()),
@@ -127,7 +129,8 @@ pub fn voted_for(settings: &Settings) -> Option<Greeting> {
 }
 
 /// The credentials that cluster members present to each other.
-fn cluster_greeting(settings: &Settings) -> Option<Greeting> {
+#[doc(hidden)]
+pub fn cluster_greeting(settings: &Settings) -> Option<Greeting> {
     let user = settings.cluster.user.as_ref()?;
     Some(Greeting {
         user: user.name.clone(),
@@ -175,6 +178,11 @@ pub fn peers(settings: &Settings) -> Option<PeerOptions> {
         Peers::Discovered(group) => (Vec::new(), Some(group.clone())),
         Peers::Resolved(_) => (Vec::new(), None),
     };
+    let (dials, dial, discover) = match settings.hosted_for() {
+        Some(primary) => (Dials::Only, vec![primary.to_owned()], None),
+        None if is_colocated(settings) => (Dials::Nobody, Vec::new(), None),
+        None => (dials, dial, discover),
+    };
     Some(PeerOptions {
         greeting: cluster_greeting(settings).unwrap_or_default(),
         dial,
@@ -182,6 +190,11 @@ pub fn peers(settings: &Settings) -> Option<PeerOptions> {
         announce: settings.cluster.broadcast_groups.clone(),
         discover,
     })
+}
+
+/// Whether the broker hosts backups, or is a hosted one.
+fn is_colocated(settings: &Settings) -> bool {
+    settings.colocated().is_some() || settings.hosted_for().is_some()
 }
 
 /// How the broker finds the other nodes of its cluster, if it has one. [`peers`] covers the peer of a pair.

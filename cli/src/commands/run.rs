@@ -12,6 +12,7 @@ use crate::instance::{Instance, InstanceArgument};
 use crate::print_line;
 use clap::ValueEnum;
 use hind_acceptors::broker::{Broker, Ending};
+use hind_acceptors::colocation::Colocation;
 use hind_acceptors::http::WebServer;
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::reporter::{Reporter, Stage};
@@ -141,7 +142,9 @@ pub fn run(arguments: &Arguments) -> Outcome {
         print_line!("Server stopped!");
         return Ok(());
     }
-    serve(&options, &live, web.as_ref(), &reporter)
+    let source = Arc::clone(&live);
+    let colocation = Colocation::start(Arc::new(move || source.settings()), &starting);
+    serve(&options, &live, web.as_ref(), colocation, &reporter)
 }
 
 /// The errors that refuse the start, followed by the warnings.
@@ -224,6 +227,7 @@ fn serve(
     options: &BrokerOptions,
     live: &LiveConfiguration,
     web: Option<&WebServer>,
+    colocation: Option<Colocation>,
     reporter: &Reporter,
 ) -> Outcome {
     let mut cut_off = false;
@@ -252,6 +256,7 @@ fn serve(
         };
         let broker =
             Broker::start(options, node).map_err(|error| Failure::new(error.to_string()))?;
+        colocation.iter().for_each(|it| it.attach(&broker));
         if let Some(web) = web {
             web.attach(&broker, may_be_passive);
         }
@@ -266,6 +271,10 @@ fn serve(
             ending => break ending,
         }
     };
+    match colocation {
+        Some(colocation) if ending == Ending::Killed => colocation.abandon(),
+        colocation => drop(colocation),
+    }
     match ending {
         Ending::Again | Ending::CutOff => unreachable!("the loop goes on"),
         Ending::Stopped => {

@@ -73,7 +73,7 @@ pub(crate) fn needs_persistence(core: &Element, findings: &mut Findings) {
 }
 
 /// The only child of an element of which only one can be meant.
-fn choice<'a>(element: &'a Element, findings: &mut Findings) -> Option<&'a Element> {
+pub(crate) fn choice<'a>(element: &'a Element, findings: &mut Findings) -> Option<&'a Element> {
     if let Some(second) = element.children.get(1) {
         let problem = format!(
             "<{}> conflicts with the element before it in <{}>",

@@ -164,7 +164,7 @@ impl Settings {
                     .connection_ttl_override
                     .map_or(Json::Number(-1), millis),
             ),
-            ("getHAPolicy", words(&self.ha_policy).into()),
+            ("getHAPolicy", self.colocated().map_or(words(&self.ha_policy), |_| "Colocated").into()),
             (
                 "isSharedStore",
                 matches!(self.ha_policy, HaPolicy::SharedStore(_)).into(),

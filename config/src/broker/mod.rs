@@ -6,6 +6,8 @@ pub(crate) mod address_settings;
 pub mod addresses;
 pub(crate) mod bridges;
 pub(crate) mod cluster_connections;
+#[doc(hidden)]
+pub mod colocated;
 pub(crate) mod connectors;
 pub mod core;
 pub(crate) mod discovery_groups;

@@ -24,7 +24,14 @@ pub enum Detected {
     More,
     /// No protocol of this acceptor.
     Unknown,
+    /// Another broker that asks for a colocated backup.
+    #[doc(hidden)]
+    BackupRequest,
 }
+
+/// The first bytes of a request for a colocated backup.
+#[doc(hidden)]
+pub const COLOCATION_MAGIC: &[u8; 8] = b"HINDCOLO";
 
 /// The most bytes a decision may need.
 pub const BYTES_MAX: usize = 128;
@@ -42,6 +49,7 @@ pub fn detect(bytes: &[u8], protocols: &[Protocol]) -> Detected {
         for (magic, detected) in [
             (codec::MAGIC, Detected::Peer),
             (votes::MAGIC, Detected::Voter),
+            (COLOCATION_MAGIC, Detected::BackupRequest),
         ] {
             match starts_with(bytes, magic) {
                 Match::Yes => return detected,

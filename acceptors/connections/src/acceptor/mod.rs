@@ -391,6 +391,11 @@ impl Acceptor {
                     }
                     return None;
                 }
+                Detected::BackupRequest => {
+                    socket.exempt();
+                    self.context.peers.pass_backup_request(socket, read);
+                    return None;
+                }
                 Detected::Http => return Box::pin(self.web_socket(socket, read, peer)).await,
                 Detected::More => {}
                 Detected::Proxy if !self.options.proxy_protocol => {

@@ -106,7 +106,9 @@ impl Attempts {
             .as_ref()
             .map_or(&*self.address, |it| &it.address);
         let dials = self.peers.options.as_ref().map(|options| &options.dials);
-        dials.is_some_and(|dials| *dials == Dials::Nobody || dials.include(address))
+        dials.is_some_and(|dials| {
+            matches!(dials, Dials::Nobody | Dials::Only) || dials.include(address)
+        })
     }
 
     /// Pauses after an attempt. The pause is cut short when a lasting link ends, or this broker frees its own address.

@@ -62,6 +62,7 @@ pub struct Peers {
     links: Links,
     /// The broker has recovered its journal, and serves no clients.
     is_passive: watch::Sender<bool>,
+    backup_requests: OnceLock<mpsc::Sender<(Socket, BytesMut)>>,
     turn: OnceLock<Weak<Turn>>,
     /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
@@ -95,6 +96,22 @@ impl Peers {
         &self.queue
     }
 
+    /// The connections that ask for a colocated backup, each with the bytes received so far. Only the first caller gets them.
+    #[doc(hidden)]
+    pub fn backup_requests(&self) -> mpsc::Receiver<(Socket, BytesMut)> {
+        const WAITING_MAX: usize = 64;
+        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        self.backup_requests.get_or_init(|| sender);
+        receiver
+    }
+
+    /// Closes the connection if this broker hosts no backups, or too many requests are waiting.
+    pub(crate) fn pass_backup_request(&self, socket: Socket, read: BytesMut) {
+        if let Some(requests) = self.backup_requests.get() {
+            let _ = requests.try_send((socket, read));
+        }
+    }
+
     /// Whether the broker belongs to a replicated pair.
     pub fn is_configured(&self) -> bool {
         self.options.is_some()
@@ -119,7 +136,7 @@ impl Peers {
     /// Whether the broker connects to those that it discovers.
     fn dials_discovered(&self) -> bool {
         let options = self.options.as_ref();
-        options.is_some_and(|options| options.dials != Dials::Nobody)
+        options.is_some_and(|options| !matches!(options.dials, Dials::Nobody | Dials::Only))
     }
 
     /// The broker has become passive, or serves clients.
@@ -217,8 +234,8 @@ impl Peers {
             }
             return;
         };
-        let Some(options) = &self.options else {
-            // This broker belongs to no replicated pair.
+        let Some(options) = (self.options.as_ref()).filter(|it| it.dials != Dials::Only) else {
+            // This broker belongs to no replicated pair, or chooses its peer itself.
             return;
         };
         let remote = socket.tcp().peer_addr();

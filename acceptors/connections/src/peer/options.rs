@@ -32,13 +32,16 @@ pub enum Dials {
     /// All of them, while this broker is passive.
     #[doc(hidden)]
     WhilePassive,
+    /// No discovered ones, and it accepts no link either: a colocated backup pairs only with its own primary.
+    #[doc(hidden)]
+    Only,
 }
 
 impl Dials {
     /// Whether to connect to the broker at `address`, whatever the role of this one.
     pub fn include(&self, address: &str) -> bool {
         match self {
-            Self::Nobody | Self::WhilePassive => false,
+            Self::Nobody | Self::WhilePassive | Self::Only => false,
             Self::Everybody => true,
             Self::Below(own) => address < own.as_str(),
         }

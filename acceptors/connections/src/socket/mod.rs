@@ -56,7 +56,8 @@ impl Socket {
     }
 
     /// The remote address, for the log.
-    pub(crate) fn remote(&self) -> String {
+    #[doc(hidden)]
+    pub fn remote(&self) -> String {
         let address = self.tcp().peer_addr();
         address.map_or_else(|_| "an unknown address".to_owned(), |it| it.to_string())
     }

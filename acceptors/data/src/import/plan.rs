@@ -90,6 +90,12 @@ impl Pending {
         };
         let named = |which: &str| format!("--import-on names {which}.");
         Ok(match (importer, node) {
+            (Importer::LastActive, _) if settings.colocated().is_some() && !self.is_begun => {
+                return Err(io::Error::other(
+                    "a colocated primary cannot compare its data with that of its backup on another node. Make sure that this \
+                     primary was active last, and run with --import-on this",
+                ));
+            }
             (Importer::LastActive, _) => self
                 .is_begun
                 .then(|| Decision::Import("An earlier attempt was interrupted.".to_owned())),

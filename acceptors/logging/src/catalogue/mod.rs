@@ -18,7 +18,7 @@
 //! | `HIND41xx` | disks |
 //! | `HIND42xx` | damaged and lost data |
 //! | `HIND43xx` | import of Artemis's data |
-//! | `HIND50xx` | pairs |
+//! | `HIND50xx` | pairs; from `HIND5030` to `HIND5039`, colocated backups |
 //! | `HIND51xx` | connections between brokers |
 //! | `HIND52xx` | arbiters |
 //! | `HIND53xx` | network check |
@@ -56,6 +56,8 @@ pub mod acceptors;
 #[doc(hidden)]
 pub mod arbiters;
 pub(crate) mod bridges;
+#[doc(hidden)]
+pub mod colocation;
 pub mod configuration;
 #[doc(hidden)]
 pub mod disks;
@@ -98,6 +100,7 @@ pub const SUBJECTS: &[Subject] = &[
     integrity::SUBJECT,
     import::SUBJECT,
     pair::SUBJECT,
+    colocation::SUBJECT,
     peers::SUBJECT,
     arbiters::SUBJECT,
     network_check::SUBJECT,

@@ -9,7 +9,7 @@ use hind_acceptors::logging::catalogue::configuration::{
     INVALID_FILE, LOG_RELOAD_FAILED, RELOAD_FAILED, RESTART_NEEDED,
 };
 use hind_acceptors::logging::line::Line;
-use hind_acceptors::options::{AcceptorOptions, Input, News, Watch};
+use hind_acceptors::options::{AcceptorOptions, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
 use hind_config::{Loaded, Settings};
@@ -42,14 +42,6 @@ impl LiveConfiguration {
     pub fn acceptors(&self) -> Vec<AcceptorOptions> {
         locked(&self.acceptors).clone()
     }
-}
-
-/// The node's input for changed settings.
-fn configuration_input(settings: &Settings) -> Input {
-    Input::ClusteredConfiguration(Box::new(hind_model::settings::Clustered {
-        base: settings.node().engine.into(),
-        cluster: settings.cluster_settings(),
-    }))
 }
 
 pub fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -124,7 +116,7 @@ impl BrokerFiles {
             .filter_map(|it| Some((it, it.tls.as_ref()?)));
         keys.for_each(|(acceptor, keys)| tls::refresh(&acceptor.name, keys));
         acceptors.extend(come.iter().cloned());
-        let input = configuration_input(&settings);
+        let input = assembly::configuration_input(&settings);
         Ok(News { input, gone, come })
     }
 
@@ -214,7 +206,7 @@ impl Watch for LogFiles {
         let mut live = locked(&self.live.settings);
         let is_other = live.audit != audit;
         live.audit = audit;
-        is_other.then(|| configuration_input(&live).into())
+        is_other.then(|| assembly::configuration_input(&live).into())
     }
 }
 

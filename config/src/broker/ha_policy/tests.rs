@@ -471,10 +471,6 @@ fn invalid_ha_policies_are_refused_with_the_expected_value() {
             "<backup> conflicts with the element before it in <shared-store>; expected only one of them",
         ),
         (
-            kind("<replication><colocated/></replication>"),
-            "<colocated> is not supported yet; refusing to start because otherwise other brokers would rely on a backup that does not exist",
-        ),
-        (
             "<ha-policy><replication><slave/></replication></ha-policy>".to_owned(),
             "a replicated broker needs a cluster connection to find its peer, and none is configured; expected a \
              <cluster-connection>",
