@@ -131,7 +131,8 @@ impl Pair {
 
     fn displace(&mut self, partner: LinkId, candidate: LinkId, view: &mut View<'_>) {
         // Without the arbiter there is no shrink, and only the replica renews the lease.
-        if self.stopping || self.needs_peer() && !self.arbiter_answers() {
+        let needs_replica = self.needs_peer() && !self.arbiter_answers();
+        if self.stopping || needs_replica || self.links[&partner].admission == Admission::Told {
             return;
         }
         let until = view.now.after(self.options.replacement_delay);
