@@ -210,6 +210,8 @@ impl Pair {
             return;
         }
         if let Role::Joining { .. } | Role::Replica { .. } | Role::Merging { .. } = self.role {
+            // A replica's log has passed the end that the last `Hello` states. The shrink or the vacancy brings a new one.
+            self.link_mut(link).is_hello_stale |= matches!(self.role, Role::Replica { .. });
             self.role = Role::Idle;
             self.send_hello(link, view);
         }
