@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulated host: it runs the real broker in virtual time, with disks and networks that fail. A run has one broker
-//! or a replicated pair, whose clients connect to the active one. Runs with several nodes are in [`cluster`].
+//! or a replicated pair, which may have spares. The clients of the workload connect to the active broker, and those in
+//! [`hints`] look for it. Runs with several nodes are in [`cluster`].
 //!
 //! ```text
 //! seed ─▶ plan (what goes wrong when)          workload (what clients do next)
@@ -25,6 +26,7 @@ pub mod context;
 pub mod core;
 pub mod counters;
 pub mod disk;
+pub mod hints;
 pub mod limits;
 pub mod model;
 pub mod mqtt;

@@ -16,7 +16,7 @@ use hind_engine::storage::request::{Completion, Request};
 use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::{DiskUsage, Input, Operation};
-use hind_ha::pair::{HaEvent, PairSettings};
+use hind_ha::pair::{HaEvent, PairOptions, PairSettings};
 use hind_ha::peer::PeerRequest;
 use hind_ha::{Node, Seed, Settings};
 use hind_model::command::Command;
@@ -124,10 +124,12 @@ pub struct Process {
     names: Names,
     events_first: bool,
     handshake_timeout: Duration,
-    /// The topology for AMQP clients.
+    /// The topology that the node has published last.
     topology: Option<Arc<Topology>>,
     /// It is not active, but accepts connections to redirect them.
     pub redirects: bool,
+    /// Whether its port is open, if that has `whilePassive=closed`.
+    closable_port: Option<bool>,
 }
 
 impl Process {
@@ -136,19 +138,23 @@ impl Process {
         seed: u128,
         events_first: bool,
         limits: Option<&Limits>,
-        pair: Option<PairSettings>,
+        pair: Option<(PairSettings, PairOptions)>,
     ) -> Self {
         let handshake_timeout = match pair {
             Some(_) => HANDSHAKE_TIMEOUT_OF_PAIR,
             None => HANDSHAKE_TIMEOUT,
         };
+        let (pair, options) = pair.unzip();
+        let options = options.unwrap_or_default();
         let settings = Settings {
             pair,
             ..settings::node(limits)
         };
         let work_budget = turn_work::budget(seed);
         Self {
-            node: Node::new(settings, Seed(seed)).with_work_budget(work_budget),
+            node: Node::new(settings, Seed(seed))
+                .with_work_budget(work_budget)
+                .with_pair_options(options),
             work_budget,
             sockets: BTreeMap::new(),
             stomp: Arc::new(settings::stomp()),
@@ -164,12 +170,27 @@ impl Process {
             handshake_timeout,
             topology: None,
             redirects: false,
+            closable_port: options.closes_port.then_some(false),
         }
     }
 
     /// The node, to look at.
     pub fn node(&self) -> &Node {
         &self.node
+    }
+
+    /// Whether its port accepts connections, of clients and of peers.
+    pub fn is_listening(&self) -> bool {
+        self.closable_port.unwrap_or(true)
+    }
+
+    fn listen(&mut self, is_open: bool) {
+        self.closable_port = self.closable_port.map(|_| is_open);
+    }
+
+    /// The topology that the node has published last.
+    pub fn topology(&self) -> Option<&Arc<Topology>> {
+        self.topology.as_ref()
     }
 
     /// The number of open connections.
@@ -439,13 +460,16 @@ impl Process {
             .extend(disk.into_iter().flatten().map(HostAction::Disk));
         for command in effects.doors {
             match command {
-                HostCommand::Open => self.actions.push_back(HostAction::Open),
+                HostCommand::Open => {
+                    self.listen(true);
+                    self.actions.push_back(HostAction::Open);
+                }
+                HostCommand::Listen(is_open) => self.listen(is_open),
+                HostCommand::Close => self.listen(false),
                 HostCommand::Exit(success) => self.actions.push_back(HostAction::Exit(success)),
                 HostCommand::Again => self.actions.push_back(HostAction::Again),
                 HostCommand::Ajar => self.redirects = true,
-                HostCommand::Close
-                | HostCommand::Listen(_)
-                | HostCommand::Start(_)
+                HostCommand::Start(_)
                 | HostCommand::Stop(_)
                 | HostCommand::Discover(_)
                 | HostCommand::Lock(..)
@@ -455,8 +479,10 @@ impl Process {
         }
     }
 
-    /// Sends the topology to the AMQP connections. The simulator does not check it for other protocols.
+    /// Sends the topology to the AMQP connections, whose clients may be redirected. The other workloads do not read it.
     fn announce(&mut self, now: Now, topology: Topology) {
+        let breach = check::topology::has_node_id(&topology).err();
+        self.actions.extend(breach.map(HostAction::Breach));
         let topology = Arc::new(topology);
         let sockets = self.sockets.iter();
         let of_amqp = sockets.filter(|(_, socket)| socket.protocol == Protocol::Amqp);
@@ -468,7 +494,8 @@ impl Process {
     }
 }
 
-fn identity() -> Identity {
+/// The identity of every simulated client.
+pub(super) fn identity() -> Identity {
     Identity {
         user: Arc::from("client"),
         roles: Arc::new([settings::ROLE.to_owned()].into()),

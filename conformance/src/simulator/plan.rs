@@ -26,8 +26,10 @@ pub enum PlannedFault {
     Vanish,
     /// The live state is compared with a replay of the journal, as soon as the disk is idle.
     Fold,
-    /// The network between the machines of a pair is partitioned for a while.
+    /// The network between some machines is partitioned for a while.
     Cut,
+    /// A link between two brokers is reset while both run. One of them may be killed before they meet again.
+    PeerReset,
     /// The process is killed, and files of its data directory are damaged or lost.
     Loss,
 }
@@ -92,6 +94,17 @@ impl Plan {
     pub fn add_cuts(&mut self, random: &mut Random) {
         for _ in 0..random.between(1, 3) {
             self.insert(PlannedFault::Cut, random);
+        }
+    }
+
+    /// Links between brokers are reset, too, and each spare adds failures, so that several fall into one replacement.
+    pub fn add_failures_of_set(&mut self, machines: usize, random: &mut Random) {
+        use PlannedFault::{Cut, Kill, PeerReset, PowerLoss, Stop};
+        for _ in 0..random.between(1, 3) {
+            self.insert(PeerReset, random);
+        }
+        for _ in 0..3 * (machines - 2) {
+            self.insert(random.pick(&[Kill, Kill, PowerLoss, Stop, Cut]), random);
         }
     }
 

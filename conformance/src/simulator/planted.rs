@@ -5,6 +5,8 @@
 use bytes::BytesMut;
 use hind_core::codec::{Frame, Packet, Version, channel};
 use hind_engine::storage::request::Segment;
+use hind_ha::identity::{Mark, NodeState};
+use hind_ha::peer::{Hello, Message, PeerRole};
 
 use super::disk::journal;
 
@@ -54,11 +56,16 @@ pub enum Planted {
     /// The bridges of a backup are given another node id than those of its primary. The same as a duplicate id that is made
     /// from the broker instead of the node.
     ChangesDuplicateIdAtFailover,
+    /// To a replica that has been replaced, a passive third broker seems to be its last peer, and to consent. The same as
+    /// an election in which the vote of any broker counts.
+    ElectsReplacedReplica,
+    /// The host drops `ClosesPort`. The same as an active broker that takes its replica's closed port for a proof of death.
+    TakesClosedPortForDeath,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 18] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -75,6 +82,8 @@ impl Planted {
         Self::DeliversAfterHandOver,
         Self::AcknowledgesBeforeConfirmation,
         Self::ChangesDuplicateIdAtFailover,
+        Self::ElectsReplacedReplica,
+        Self::TakesClosedPortForDeath,
     ];
 
     /// Whether it shows only where messages go to pages.
@@ -116,6 +125,14 @@ impl Planted {
         )
     }
 
+    /// Whether it shows only with spares or closed ports.
+    pub fn is_of_sets(self) -> bool {
+        matches!(
+            self,
+            Self::ElectsReplacedReplica | Self::TakesClosedPortForDeath
+        )
+    }
+
     /// Changes what recovery reads of a segment.
     pub fn corrupt(self, segment: Segment, content: &mut [u8]) {
         match self {
@@ -127,7 +144,9 @@ impl Planted {
             | Self::ExpiresLate
             | Self::DeliversAfterHandOver
             | Self::AcknowledgesBeforeConfirmation
-            | Self::ChangesDuplicateIdAtFailover => {}
+            | Self::ChangesDuplicateIdAtFailover
+            | Self::ElectsReplacedReplica
+            | Self::TakesClosedPortForDeath => {}
             Self::ForgetsAcknowledgements
             | Self::ForgetsPageAcknowledgements
             | Self::ForgetsPacketsSent
@@ -175,4 +194,20 @@ pub fn ask_for_one_more(input: &mut BytesMut) {
         wanted.encode(channel::SESSION, Version::NEWEST, input);
     }
     input.unsplit(rest);
+}
+
+/// If the `Hello` of a passive broker shows that the receiver has been replaced as replica, changes it into that of the
+/// receiver's last peer. Returns the consent that is to follow it.
+pub fn pass_for_last_peer(hello: &mut Hello, receiver: &NodeState) -> Option<Message> {
+    let (me, epoch) = (receiver.broker_id, receiver.epoch);
+    let in_sync = &receiver.history.last()?.in_sync;
+    let last_peer = *in_sync.iter().find(|broker| **broker != me)?;
+    let latest = hello.history.iter().rfind(|it| it.in_sync.len() > 1)?;
+    let is_replaced = latest.branch.epoch > epoch && !latest.in_sync.contains(&me);
+    if receiver.mark != Mark::In || !is_replaced || hello.role == PeerRole::Active {
+        return None;
+    }
+    (hello.broker, hello.role, hello.mark) = (last_peer, PeerRole::Idle, Mark::Out);
+    (hello.epoch, hello.history) = (epoch, receiver.history.clone());
+    Some(Message::Consent { epoch: epoch + 1 })
 }

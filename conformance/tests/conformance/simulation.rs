@@ -39,6 +39,20 @@ const OF_PAIRS: [&str; 11] = [
     "pair.set_aside",
     "pair.takes_over",
 ];
+/// What has to happen to pairs with spares or closed ports, and to the clients that look for their active broker.
+const OF_SETS: [&str; 11] = [
+    "check.two_disks",
+    "hints.amqp_redirect",
+    "hints.amqp_server_list",
+    "hints.core_topology",
+    "hints.openwire_control",
+    "pair.hands_over",
+    "pair.reset",
+    "pair.takes_over",
+    "set.replica_steps_out",
+    "set.spare_joins",
+    "set.waits_as_spare",
+];
 /// What has to happen to clusters.
 const OF_CLUSTERS: [&str; 23] = [
     "cluster.address_blocked",
@@ -72,6 +86,8 @@ const PLANTED_IN_PAGES_BUDGET: u64 = 500;
 const FINDING: &[(Planted, u64)] = &[
     (Planted::DeletesPagesEarly, 1_000_014),
     (Planted::CountsLittle, 1_000_116),
+    (Planted::ElectsReplacedReplica, 110_000_009),
+    (Planted::TakesClosedPortForDeath, 210_000_006),
 ];
 
 /// What clients do and meet; all of it has to happen.
@@ -390,6 +406,13 @@ fn pairs_under_faults_pass_and_converge_for_all_seeds() {
 }
 
 #[test]
+fn spares_and_closed_ports_lose_nothing_and_clients_find_the_active_broker_for_all_seeds() {
+    let (spares, closed) = (world::SPARES, world::CLOSED_PORTS);
+    let kinds = [spares, closed, spares + closed].map(|kind| kind + world::PAIRS);
+    assert_met(&pass_kinds(&kinds, &OF_SETS), &OF_SETS);
+}
+
+#[test]
 fn clusters_under_faults_deliver_each_message_once_and_come_to_rest_for_all_seeds() {
     let counters = pass_kinds(&[cluster::FIRST_SEED], &OF_CLUSTERS);
     assert_met(&counters, &OF_CLUSTERS);
@@ -516,7 +539,8 @@ fn violation(seed: u64, planted: Planted) -> Option<Violation> {
 
 #[test]
 fn planted_bugs_are_found() {
-    let has_own_test = |it: &Planted| it.is_of_amqp_pairs() || it.is_of_clusters();
+    let has_own_test =
+        |it: &Planted| it.is_of_amqp_pairs() || it.is_of_clusters() || it.is_of_sets();
     for planted in Planted::ALL.into_iter().filter(|it| !has_own_test(it)) {
         let (first, budget) = match planted.is_in_pages() {
             true => (Limits::FIRST_SEED, PLANTED_IN_PAGES_BUDGET),
@@ -556,4 +580,21 @@ fn planted_bugs_in_forwarding_are_found() {
             violation(seed, planted).is_some_and(|it| it.check == check)
         });
     }
+}
+
+#[test]
+fn a_replaced_replica_that_votes_itself_active_is_found() {
+    let (planted, first) = (Planted::ElectsReplacedReplica, world::SPARES + world::PAIRS);
+    assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
+        violation(seed, planted).is_some_and(|it| it.what.contains("becomes active, but"))
+    });
+}
+
+#[test]
+fn a_closed_port_that_is_taken_for_a_proof_of_death_is_found() {
+    let planted = Planted::TakesClosedPortForDeath;
+    let first = world::CLOSED_PORTS + world::PAIRS;
+    assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
+        violation(seed, planted).is_some_and(|it| ["no_loss", "duplicates"].contains(&it.check))
+    });
 }

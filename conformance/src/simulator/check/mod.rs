@@ -11,8 +11,10 @@ pub mod no_loss;
 pub mod order;
 pub mod routing;
 pub mod time;
+pub mod topology;
 pub mod transactions;
 pub mod turn_work;
+pub mod two_disks;
 
 use std::fmt;
 

@@ -101,7 +101,8 @@ impl World {
         let (phase, now) = (self.phase, self.now);
         if phase == Phase::Listen {
             // A broker that has just lost its replica neither answers nor reads its clients.
-            let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
+            let may_wait =
+                self.limits.as_ref().is_some_and(Limits::blocks) || self.layout.is_replicated();
             self.amqp.clients[number].idle.check(now, may_wait)?;
         }
         let output = self.with_amqp(number, |client, cx| {
@@ -146,8 +147,8 @@ impl World {
 
     fn amqp_connect(&mut self, number: usize) {
         let connection = self.model.connected();
-        // Occasionally the client tries the inactive broker first.
-        let other = self.other.as_ref().filter(|other| !other.open);
+        // Occasionally the client tries an inactive broker first.
+        let other = self.others.iter().find(|other| !other.open);
         let to = match other {
             Some(other) if self.random.chance(10) => other.number,
             _ => self.machine.number,

@@ -8,7 +8,7 @@ use hind_ha::quorum::proposer::{Next, Proposer};
 use hind_ha::quorum::voter::{Ask, Asker, Reply, Voter};
 use hind_model::time::Instant;
 
-use super::machine::has_cluster;
+use super::layout::{MACHINES_MAX, has_cluster};
 use super::{Phase, World, WorldEvent, clocks};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
@@ -23,7 +23,7 @@ pub(super) struct Arbiter {
     /// The voters are brokers of the pair's cluster, which the pair must discover first.
     pub is_cluster: bool,
     /// Each machine's request in progress.
-    polls: [Option<Poll>; 2],
+    polls: [Option<Poll>; MACHINES_MAX],
     /// The first step number of the latest poll, so that replies to earlier polls are not mistaken for its own.
     steps: u64,
 }
@@ -34,12 +34,12 @@ fn numbers(voter_set: &VoterSet) -> Vec<usize> {
     voters.collect::<Result<_, _>>().expect("seats are numbers")
 }
 
-/// A voter, and the state of its links to the two machines.
+/// A voter, and the state of its links to the machines.
 #[derive(Debug, Default)]
 struct VoterHost {
     voter: Voter,
     /// Nothing passes between it and a machine before then.
-    cut_until: [u64; 2],
+    cut_until: [u64; MACHINES_MAX],
 }
 
 /// The requests of one process to one voter set.
@@ -88,7 +88,7 @@ impl Arbiter {
     pub fn stop_faults(&mut self) {
         self.hosts
             .iter_mut()
-            .for_each(|host| host.cut_until = [0; 2]);
+            .for_each(|host| host.cut_until = [0; MACHINES_MAX]);
     }
 }
 
@@ -253,7 +253,7 @@ impl World {
         }
     }
 
-    /// Restarts a voter, or cuts its link to one or both machines for a while.
+    /// Restarts a voter, or cuts its link to some machines for a while.
     pub(super) fn inject_arbiter_fault(&mut self) {
         let now = clocks(self).monotonic;
         let host = self.random.between(0, self.arbiter.hosts.len() as u64 - 1) as usize;
@@ -264,14 +264,8 @@ impl World {
             return self.counters.hit("arbiter.restart");
         }
         let until = self.now + self.random.between(5, 6_000) * MILLISECOND;
-        let ways = self
-            .random
-            .pick(&[[true, true], [true, false], [false, true]]);
-        let cuts = &mut self.arbiter.hosts[host].cut_until;
-        for (cut, is_cut) in cuts.iter_mut().zip(ways) {
-            if is_cut {
-                *cut = until;
-            }
+        for machine in self.layout.some_machines(&mut self.random) {
+            self.arbiter.hosts[host].cut_until[machine] = until;
         }
         self.counters.hit("arbiter.cut");
     }

@@ -16,9 +16,7 @@ impl World {
     pub(super) fn inject_fault(&mut self, planned: PlannedFault) -> Result<(), Violation> {
         self.trace
             .line(self.now, format_args!("world"), format_args!("{planned:?}"));
-        if self.other.is_some() && self.random.chance(50) {
-            self.switch_machine();
-        }
+        self.select_random_machine();
         let happened = self.inject_here(planned);
         self.select_active_machine();
         happened
@@ -41,6 +39,7 @@ impl World {
             PlannedFault::Fold => self.machine.fold_due = true,
             PlannedFault::Loss => self.lose_files(),
             PlannedFault::Cut => self.partition(),
+            PlannedFault::PeerReset => self.reset_peer_link(),
         }
         Ok(())
     }

@@ -3,10 +3,10 @@
 //! itself.
 
 use hind_ha::integrity::Integrity;
-use hind_ha::pair::{Progress, Role};
 
 use super::World;
-use super::machine::{ALL_STOMP, Machine, PAIRS};
+use super::layout::{ALL_STOMP, PAIRS};
+use super::machine::Machine;
 use crate::simulator::check::Violation;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::loss::Loss;
@@ -29,13 +29,14 @@ impl World {
             return self.plan.postpone_loss(self.operations);
         }
         self.crash(Crash::Kill);
-        if self.other.is_some() && self.random.chance(40) {
-            self.switch_machine();
+        if self.layout.is_replicated() && self.random.chance(40) {
+            let number = self.machine.number;
+            self.switch_to(|other| !other.is_spare());
             self.crash(Crash::Kill);
-            self.switch_machine();
+            self.switch_to(|other| other.number == number);
         }
         let mut losses = Loss::OF_FILES.to_vec();
-        if self.other.is_some() && self.loses_directories {
+        if self.layout.is_replicated() && self.loses_directories {
             losses.extend([Loss::Wiped, Loss::Wiped, Loss::Restored, Loss::Restored]);
         }
         let loss = self.random.pick(&losses);
@@ -56,25 +57,16 @@ impl World {
 
     /// The broker serves, its replica is in sync if it has one, and no earlier fault is left in any file.
     fn is_whole(&self) -> bool {
-        let is_up = |machine: &Machine| {
-            machine.process.is_some() && machine.suspended.is_none() && !machine.ending
-        };
-        let Some(other) = &self.other else {
+        let is_up = |machine: &Machine| machine.is_running() && !machine.ending;
+        if !self.layout.is_replicated() {
             return is_up(&self.machine) && self.machine.open;
-        };
-        let role = |machine: &Machine| {
-            let role = machine.process.as_ref().and_then(|it| it.node().role());
-            match role {
-                Some(Role::Active(active)) if active.progress == Progress::In => 1,
-                Some(Role::Replica { counted: true }) => 2,
-                _ => 0,
-            }
-        };
+        }
+        let pair = self.machines().filter(|machine| is_up(machine));
         // The scrub may not have reached an earlier fault yet, so all of a run's faults hit the same machine.
-        is_up(&self.machine)
-            && is_up(other)
-            && role(&self.machine) + role(other) == 3
-            && other.intact.is_none()
+        pair.clone().any(Machine::has_replica)
+            && pair.clone().any(Machine::is_replica)
+            && (!self.layout.has_spares() || self.is_settled())
+            && self.others.iter().all(|other| other.intact.is_none())
     }
 
     /// A single broker has refused to start. Returns whether it had a reason, which the operator then removes.
@@ -102,10 +94,9 @@ impl World {
             _ => "repair.other",
         });
         self.machine.ending |= matches!(event, Integrity::PrimaryReplaced(_));
-        let other = self.other.as_ref();
         let (here, there) = (
             self.machine.intact.is_some(),
-            other.is_some_and(|it| it.intact.is_some()),
+            self.others.iter().any(|it| it.intact.is_some()),
         );
         let is_founded = match event {
             Integrity::AwaitsRepair(_) if self.machine.flipped.is_some() => {

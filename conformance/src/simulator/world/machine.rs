@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machines of a run: one, or the two of a replicated pair.
+//! The machines of a run: one, the two of a replicated pair, or those of a pair with spares.
 //!
 //! Most methods of [`World`] act on the *current* machine. Each event first makes its machine the current one. Between
 //! events, the current machine is the active one, if there is one.
@@ -7,37 +7,15 @@
 use std::collections::VecDeque;
 
 use hind_engine::storage::request::Segment;
-use hind_ha::policy::IsolationPolicy;
+use hind_ha::Node;
+use hind_ha::pair::{Progress, Role};
 
 use super::{World, WorldEvent};
+use crate::simulator::check::two_disks::Positions;
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::{Crash, Disk};
 use crate::simulator::network::LinkId;
 use crate::simulator::node::Process;
-
-/// The offset between the seeds of one workload in different topologies. `seed / PAIRS` selects: 0 a single broker, 1 a
-/// pair with the isolation policy `safe`, 2 one with `available` (if all clients use STOMP), 3 one with `safe-standby`,
-/// 4 one with an arbiter, and 5 one on which its cluster votes.
-pub const PAIRS: u64 = 10_000_000;
-
-/// Seeds below this have only STOMP clients. The model does not define what other clients may rely on in a split brain.
-pub(super) const ALL_STOMP: u64 = 2_000_000;
-
-/// The isolation policy of the seed's pair, `Some(None)` for a pair with an arbiter, and `None` for a single broker.
-pub(super) fn pair_of(seed: u64) -> Option<Option<IsolationPolicy>> {
-    match seed / PAIRS % 6 {
-        1 | 5 => Some(Some(IsolationPolicy::Safe)),
-        2 if seed % PAIRS < ALL_STOMP => Some(Some(IsolationPolicy::Available)),
-        3 => Some(Some(IsolationPolicy::SafeStandby)),
-        4 => Some(None),
-        _ => None,
-    }
-}
-
-/// Whether the other brokers of the cluster vote, which come and go.
-pub(super) fn has_cluster(seed: u64) -> bool {
-    seed / PAIRS % 6 == 5
-}
 
 /// A machine with its disk, and the broker's process on it.
 #[derive(Debug)]
@@ -74,6 +52,8 @@ pub(super) struct Machine {
     pub fold_due: bool,
     /// The time from which its operating system answers probes, with or without a broker.
     pub answers_from: u64,
+    /// For the check of `min-in-sync` 2.
+    pub positions: Positions,
 }
 
 impl Machine {
@@ -97,12 +77,49 @@ impl Machine {
             old_copy: None,
             fold_due: false,
             answers_from: 0,
+            positions: Positions::default(),
         })
     }
 
     /// Whether the broker may disconnect its clients.
     pub fn may_disconnect_clients(&self) -> bool {
         self.ending || self.hands_over
+    }
+
+    /// Whether the broker serves, and has no reason to disconnect its clients.
+    pub fn keeps_clients(&self) -> bool {
+        self.open && !self.may_disconnect_clients()
+    }
+
+    /// Whether its process runs and is not suspended.
+    pub fn is_running(&self) -> bool {
+        self.process.is_some() && self.suspended.is_none()
+    }
+
+    /// Whether its broker's port accepts connections.
+    pub fn is_listening(&self) -> bool {
+        self.process.as_ref().is_some_and(Process::is_listening)
+    }
+
+    /// The role of its broker, if that runs and is replicated.
+    pub fn role(&self) -> Option<&Role> {
+        self.process.as_ref()?.node().role()
+    }
+
+    /// Whether its broker is active and has a replica in sync.
+    pub fn has_replica(&self) -> bool {
+        matches!(self.role(), Some(Role::Active(active)) if active.progress == Progress::In)
+    }
+
+    /// Whether its broker is a replica that is counted in.
+    pub fn is_replica(&self) -> bool {
+        matches!(self.role(), Some(Role::Replica { counted: true }))
+    }
+
+    /// Whether its broker waits as a spare: it has a link to the active one, and stays idle.
+    pub fn is_spare(&self) -> bool {
+        let node = self.process.as_ref().map(Process::node);
+        matches!(self.role(), Some(Role::Idle)) && node.and_then(Node::served_elsewhere).is_some()
     }
 
     /// Cancels all pending faults.
@@ -116,26 +133,48 @@ impl Machine {
 
 impl World {
     /// All machines, the current one first.
-    pub(super) fn machines(&mut self) -> impl Iterator<Item = &mut Machine> {
-        let other = self.other.as_deref_mut();
-        std::iter::once(&mut *self.machine).chain(other)
+    pub(super) fn machines(&self) -> impl Iterator<Item = &Machine> + Clone {
+        let all = std::iter::once(&self.machine).chain(&self.others);
+        all.map(|machine| &**machine)
     }
 
-    /// Makes the other machine the current one, if there is one.
-    pub(super) fn switch_machine(&mut self) {
-        if let Some(other) = &mut self.other {
+    /// The same, to change them.
+    pub(super) fn machines_mut(&mut self) -> impl Iterator<Item = &mut Machine> {
+        let all = std::iter::once(&mut self.machine).chain(&mut self.others);
+        all.map(|machine| &mut **machine)
+    }
+
+    /// The machine of this number.
+    pub(super) fn numbered(&self, number: usize) -> &Machine {
+        let found = self.machines().find(|machine| machine.number == number);
+        found.expect("the run has that machine")
+    }
+
+    /// Makes the first other machine that is `wanted` the current one, if there is one.
+    pub(super) fn switch_to(&mut self, wanted: impl Fn(&Machine) -> bool) {
+        if let Some(other) = self.others.iter_mut().find(|other| wanted(other)) {
             std::mem::swap(&mut self.machine, other);
+        }
+    }
+
+    /// Makes a random machine the current one.
+    pub(super) fn select_random_machine(&mut self) {
+        if self.layout.has_spares() {
+            let number = self.random.index(self.layout.machines);
+            self.switch_to(|other| other.number == number);
+        } else if self.layout.is_replicated() && self.random.chance(50) {
+            self.switch_to(|_| true);
         }
     }
 
     /// Makes the machine that an event concerns the current one.
     pub(super) fn select_machine(&mut self, event: &WorldEvent) {
-        let Some(other) = &self.other else { return };
-        let concerns_other = match event {
+        match event {
             WorldEvent::Accept(link)
             | WorldEvent::Arrive(link, ..)
             | WorldEvent::Closed(link, _) => {
-                self.links.get(link).map(|link| link.machine) == Some(other.number)
+                let number = self.links.get(link).map(|link| link.machine);
+                self.switch_to(|other| Some(other.number) == number);
             }
             WorldEvent::Disk(incarnation)
             | WorldEvent::Bulk(incarnation)
@@ -145,45 +184,57 @@ impl World {
             | WorldEvent::Room(incarnation)
             | WorldEvent::Answer(incarnation, ..)
             | WorldEvent::Reply(incarnation, ..)
-            | WorldEvent::Peer(incarnation, ..) => other.incarnation == *incarnation,
-            WorldEvent::Restart(number) => other.number == *number,
-            WorldEvent::ClientStep(_) | WorldEvent::Question(..) | WorldEvent::Dial => false,
-        };
-        if concerns_other {
-            self.switch_machine();
+            | WorldEvent::Peer(incarnation, ..) => {
+                self.switch_to(|other| other.incarnation == *incarnation);
+            }
+            WorldEvent::Restart(number) => self.switch_to(|other| other.number == *number),
+            WorldEvent::ClientStep(_) | WorldEvent::Question(..) | WorldEvent::Dial => {}
         }
     }
 
-    /// Whether both brokers of a pair are active, so that clients may connect to either.
-    pub(super) fn both_serve(&self) -> bool {
-        let other = self.other.as_ref();
-        self.machine.open
-            && other.is_some_and(|other| other.open && !other.may_disconnect_clients())
+    /// Whether another broker is active beside the current one, so that clients may connect to either.
+    pub(super) fn several_serve(&self) -> bool {
+        self.machine.open && self.others.iter().any(|other| other.keeps_clients())
     }
 
-    /// In a split brain, makes the machine of this link the current one, or a random one if there is no link.
+    /// In a split brain, makes the machine of this link the current one, or a random active one if there is no link.
     pub(super) fn select_machine_of(&mut self, link: Option<LinkId>) {
-        if !self.both_serve() {
+        if !self.several_serve() {
             return;
         }
-        let number = self.machine.number;
         let link = link.and_then(|link| self.links.get(&link));
-        if link.map_or_else(|| self.random.chance(50), |link| link.machine != number) {
-            self.switch_machine();
+        match link.map(|link| link.machine) {
+            Some(number) => self.switch_to(|other| other.number == number),
+            None if self.random.chance(50) => self.switch_to(Machine::keeps_clients),
+            None => {}
         }
     }
 
     /// Makes the active machine the current one.
     pub(super) fn select_active_machine(&mut self) {
-        if !self.machine.open && self.other.as_ref().is_some_and(|other| other.open) {
-            self.switch_machine();
+        if !self.machine.open {
+            self.switch_to(|other| other.open);
         }
+    }
+
+    /// Whether one broker is active, one is its replica and in sync, and the others wait as its spares.
+    pub(super) fn is_settled(&self) -> bool {
+        let Some(active) = self.machines().find(|machine| machine.has_replica()) else {
+            return false;
+        };
+        let linked = self.machines().filter(|machine| {
+            let link = self.peer_network.link(active.number, machine.number);
+            link.is_some() && machine.is_running()
+        });
+        let replicas = linked.clone().filter(|it| it.is_replica()).count();
+        let spares = linked.filter(|it| it.is_spare()).count();
+        active.is_running() && replicas == 1 && 2 + spares == self.layout.machines
     }
 
     /// A link is broken: its broker does not read any more of it.
     pub(super) fn forget_unread(&mut self, id: LinkId) {
         let number = self.links.get(&id).map(|link| link.machine);
-        let mut machines = self.machines();
+        let mut machines = self.machines_mut();
         let machine = machines.find(|machine| number == Some(machine.number));
         if let Some(process) = machine.and_then(|machine| machine.process.as_mut()) {
             process.forget_unread(id);
@@ -191,7 +242,7 @@ impl World {
     }
 
     /// The disk faults that have occurred so far.
-    pub(super) fn hits(&mut self) -> Counters {
+    pub(super) fn hits(&self) -> Counters {
         let mut hits = Counters::default();
         for machine in self.machines() {
             hits.merge(&machine.disk.armed.hits);

@@ -8,6 +8,8 @@ mod amqp;
 mod arbiter;
 mod core;
 mod fault_injection;
+mod hints;
+mod layout;
 mod loss;
 mod machine;
 mod mqtt;
@@ -17,7 +19,7 @@ mod process;
 mod run;
 mod stomp;
 
-pub use machine::PAIRS;
+pub use layout::{CLOSED_PORTS, PAIRS, SPARES};
 pub use run::{Failure, Options, Report, replay_command, run};
 
 use std::collections::BTreeMap;
@@ -25,7 +27,9 @@ use std::collections::BTreeMap;
 use self::amqp::Amqp;
 use self::arbiter::{Arbiter, Step};
 use self::core::Core;
-use self::machine::{Machine, pair_of};
+use self::hints::{Brokers, Hints};
+use self::layout::{Layout, isolation_of};
+use self::machine::Machine;
 use self::mqtt::Mqtt;
 use self::peers::PeerNetwork;
 use bytes::Bytes;
@@ -53,6 +57,8 @@ use super::trace::Trace;
 const CLIENTS: usize = 6;
 /// A run longer than this in virtual time is stuck.
 const TIME_MAX: u64 = 3_600_000_000_000;
+/// So many events at one instant mean that a deadline stays due.
+const SIMULTANEOUS_MAX: u64 = 200_000;
 
 /// A scheduled event of the simulation.
 #[derive(Debug)]
@@ -75,7 +81,7 @@ enum WorldEvent {
     Crash(u64, Crash),
     /// The operator starts the broker of this machine.
     Restart(usize),
-    /// An event from the peer arrives at this incarnation.
+    /// An event from a peer arrives at this incarnation.
     Peer(u64, PeerLink, Box<PeerEvent>),
     /// A request reaches a voter.
     Question(Box<Step<Ask>>),
@@ -83,7 +89,7 @@ enum WorldEvent {
     Reply(u64, Box<Step<Reply>>),
     /// The arbiter request of that time is answered, or times out, for this incarnation.
     Answer(u64, Instant, Box<Answer>),
-    /// The brokers of a pair try to connect to each other.
+    /// The brokers try to connect to each other.
     Dial,
     /// A suspended process goes on.
     Resume(u64),
@@ -108,6 +114,8 @@ enum Phase {
 #[derive(Debug)]
 struct World {
     now: u64,
+    /// The events so far at this instant.
+    simultaneous: u64,
     sequence: u64,
     events: BTreeMap<(u64, u64), WorldEvent>,
     random: Random,
@@ -121,13 +129,15 @@ struct World {
     mqtt: Mqtt,
     core: Core,
     amqp: Amqp,
+    hints: Hints,
     links: BTreeMap<LinkId, Link>,
     last_link: u64,
     /// The current machine; see [`machine`].
     machine: Box<Machine>,
-    /// The other machine of a pair.
-    other: Option<Box<Machine>>,
-    /// The network between the two.
+    /// The other machines, in no order.
+    others: Vec<Box<Machine>>,
+    layout: Layout,
+    /// The network between the machines.
     peer_network: PeerNetwork,
     /// Their arbiter, if they use one.
     arbiter: Arbiter,
@@ -153,26 +163,31 @@ impl World {
         let limits = Limits::of(kind).filter(|_| !options.unlimited);
         // What was in a damaged file is known by the properties of messages, which those of MQTT do not have here.
         let has_mqtt = Mqtt::of(kind).len() > 0;
-        let isolation = pair_of(options.seed);
-        let damage = limits.is_some() && !has_mqtt && isolation.is_none();
+        let damage = limits.is_some() && !has_mqtt && isolation_of(options.seed).is_none();
         let mut plan = Plan::new(&mut random, damage);
         plan.add_exhaustion(options.seed, &mut random);
         if loss::loses_files(options.seed) {
             plan.add_losses(&mut random);
         }
-        let (mut pace, mut peer_network) = (1, PeerNetwork::default());
-        let other = isolation.map(|isolation| {
-            peer_network.isolation = isolation;
+        let mut layout = Layout::of(options.seed, &mut random);
+        let (replicated, mut pace) = (layout.is_replicated(), 1);
+        if replicated {
             plan.add_cuts(&mut random);
             pace = random.pick(&[5, 30, 120]);
-            peer_network.failback = random.chance(50);
+            layout.failback = random.chance(50);
+        }
+        if layout.is_extended {
+            plan.add_failures_of_set(layout.machines, &mut random);
+        }
+        let others = (1..layout.machines).map(|number| {
             let mut disk = Disk::new(super::settings::SEGMENT, random.fork());
             disk.planted = options.planted;
-            Machine::new(1, disk)
+            Machine::new(number, disk)
         });
-        let replicated = other.is_some();
+        let others = others.collect();
         Self {
             now: 0,
+            simultaneous: 0,
             sequence: 0,
             events: BTreeMap::new(),
             plan,
@@ -184,11 +199,13 @@ impl World {
             mqtt: Mqtt::of(kind),
             core: Core::of(kind),
             amqp: Amqp::of(kind),
+            hints: Hints::new(options.seed, layout.machines),
             links: BTreeMap::new(),
             last_link: 0,
             machine: Machine::new(0, disk),
-            other,
-            peer_network,
+            others,
+            layout,
+            peer_network: PeerNetwork::default(),
             arbiter: Arbiter::of(options.seed),
             serving: None,
             incarnations: 0,
@@ -240,6 +257,15 @@ impl World {
                 format!("no end in sight: {:?}", self.phase),
             ));
         }
+        self.simultaneous = if time > self.now {
+            0
+        } else {
+            self.simultaneous + 1
+        };
+        if self.simultaneous > SIMULTANEOUS_MAX {
+            let what = format!("time stands still at {event:?}");
+            return Err(Violation::new("liveness", what));
+        }
         self.now = time;
         self.select_machine(&event);
         if let Some(waiting) = &mut self.machine.suspended
@@ -250,7 +276,24 @@ impl World {
             self.handle(event)?;
         }
         self.select_active_machine();
-        Ok(())
+        match self.hints.due <= self.now {
+            true => self.follow_hints(),
+            false => Ok(()),
+        }
+    }
+
+    /// The clients that follow hints take their step.
+    fn follow_hints(&mut self) -> Result<(), Violation> {
+        let all = std::iter::once(&self.machine).chain(&self.others);
+        let mut machines: Vec<&Machine> = all.map(|machine| &**machine).collect();
+        machines.sort_by_key(|machine| machine.number);
+        let brokers = Brokers {
+            machines,
+            is_settled: self.is_settled(),
+            may_fork: self.may_fork(),
+            now: self.now,
+        };
+        self.hints.act(&brokers)
     }
 
     fn handle(&mut self, event: WorldEvent) -> Result<(), Violation> {

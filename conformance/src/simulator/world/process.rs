@@ -6,7 +6,7 @@ use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_ha::input::DiskUsage;
 use hind_ha::policy::IsolationPolicy;
 
-use super::{World, WorldEvent, clocks, connection_id, peers, protocol_of};
+use super::{World, WorldEvent, clocks, connection_id, protocol_of};
 use crate::simulator::check::{self, Violation};
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::disk::fault::Fault;
@@ -43,9 +43,7 @@ impl World {
             format_args!("starts as {incarnation}"),
         );
         let seed = u128::from(self.random.number()) << 64 | u128::from(self.random.number());
-        let number = self.machine.number;
-        let pair = self.other.as_ref();
-        let pair = pair.map(|_| peers::settings(number, &self.peer_network));
+        let pair = self.layout.settings(self.machine.number);
         let events_first = self.random.chance(50);
         let mut process = Process::new(seed, events_first, self.known_limits().as_ref(), pair);
         process.planted = self.machine.disk.planted;
@@ -99,14 +97,14 @@ impl World {
         let links: Vec<(LinkId, ConnectionNumber)> =
             links.map(|(id, link)| (*id, link.connection)).collect();
         if let Some(other) = self
-            .other
-            .as_ref()
-            .filter(|other| other.open && self.model.forked)
+            .others
+            .iter()
+            .find(|other| other.open && self.model.forked)
         {
             self.serving = Some(other.number);
             let connections = links.iter().map(|(_, connection)| *connection);
             self.model.one_crashed(connections);
-        } else if self.other.is_none() || self.serving == Some(number) {
+        } else if !self.layout.is_replicated() || self.serving == Some(number) {
             self.serving = None;
             self.has_served(number);
         }
@@ -122,10 +120,10 @@ impl World {
             self.machine.flip_next = !self.flip();
         }
         let mut after = self.random.between(500_000, 4_000_000);
-        if self.other.is_some() {
+        if self.layout.is_replicated() {
             after *= self.random.pick(&[1, 50, 1_000]);
         }
-        self.leave_peer(crash, after);
+        self.leave_peers(crash, after);
         self.later(after, WorldEvent::Restart(number));
     }
 
@@ -163,7 +161,8 @@ impl World {
         let (protocol, _) = protocol_of(client);
         match &mut self.machine.process {
             Some(process)
-                if self.machine.open || process.redirects && protocol == Protocol::Amqp =>
+                if process.is_listening()
+                    && (self.machine.open || process.redirects && protocol == Protocol::Amqp) =>
             {
                 process.accept(now, connection_id(id), id, protocol);
                 self.execute_actions()
@@ -258,6 +257,9 @@ impl World {
 
     /// Executes the actions of the process in order. It may be killed between any two.
     pub(super) fn execute_actions(&mut self) -> Result<(), Violation> {
+        let may_fork = self.may_fork();
+        self.hints.publish(&self.machine, may_fork, self.now)?;
+        self.check_two_disks()?;
         while let Some(action) = self
             .machine
             .process
@@ -280,6 +282,20 @@ impl World {
         self.set_wake();
         self.begin_disk();
         self.check_memory()
+    }
+
+    /// With `min-in-sync` 2, checks what the current broker has acknowledged.
+    fn check_two_disks(&mut self) -> Result<(), Violation> {
+        let Some(process) = (self.machine.process.as_ref()).filter(|_| self.layout.min_in_sync > 1)
+        else {
+            return Ok(());
+        };
+        let copied = self.others.iter().map(|other| other.positions.copied);
+        let elsewhere = copied.max().unwrap_or_default();
+        if self.machine.positions.update(process.node(), elsewhere)? {
+            self.counters.hit("check.two_disks");
+        }
+        Ok(())
     }
 
     /// Runs the memory check at every 16th call.
@@ -347,7 +363,7 @@ impl World {
             return Err(Violation::new("damage", what));
         }
         self.machine.open = true;
-        if self.other.is_none() {
+        if !self.layout.is_replicated() {
             self.machine.intact = None;
         }
         self.take_over();
@@ -363,27 +379,31 @@ impl World {
         Ok(())
     }
 
+    /// Whether a broker may become active while another one serves.
+    pub(super) fn may_fork(&self) -> bool {
+        self.layout.isolation == Some(IsolationPolicy::Available) || self.peer_network.may_fork
+    }
+
     /// Makes the current machine the serving one. The clients of a previous one have not noticed yet.
     fn take_over(&mut self) {
-        let available = self.peer_network.isolation == Some(IsolationPolicy::Available)
-            || self.peer_network.may_fork;
+        let available = self.may_fork();
         self.machine.ending &= !available;
         // What the other one has accepted may be missing here until they meet.
         self.model.forked |= available && self.counters.get("event.open") > 0;
-        if available && self.both_serve() {
+        if available && self.several_serve() {
             self.serving = Some(self.machine.number);
             return self.counters.hit("pair.fork");
         }
         if let Some(before) = self.serving.replace(self.machine.number) {
             self.has_served(before);
         }
-        if let Some(other) = &mut self.other {
+        for other in &mut self.others {
             other.open = false;
             other.ending = true;
         }
     }
 
-    /// A machine has stopped serving. Connections to the other machine are not affected.
+    /// A machine has stopped serving. Connections to other machines are not affected.
     fn has_served(&mut self, machine: usize) {
         let elsewhere = self.links.values().filter(|link| link.machine != machine);
         let elsewhere: Vec<_> = elsewhere.map(|link| link.connection).collect();
@@ -518,7 +538,7 @@ impl World {
         };
         let storage = process.node().storage();
         // What is stored here may have to wait for the disk of the other half.
-        let waits = self.other.is_some() && process.node().engine().gate().waiting() > 0;
+        let waits = self.layout.is_replicated() && process.node().engine().gate().waiting() > 0;
         if !self.machine.disk.is_idle() || storage.stored() != storage.appended() || waits {
             return Ok(());
         }

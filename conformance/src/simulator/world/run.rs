@@ -108,9 +108,10 @@ pub fn run(options: &Options) -> Result<Report, Failure> {
 impl World {
     /// Runs all phases.
     fn run_phases(&mut self) -> Result<(), Violation> {
-        self.later(0, WorldEvent::Restart(0));
-        if self.other.is_some() {
-            self.later(0, WorldEvent::Restart(1));
+        for number in 0..self.layout.machines {
+            self.later(0, WorldEvent::Restart(number));
+        }
+        if self.layout.is_replicated() {
             self.later(0, WorldEvent::Dial);
         }
         let clients = 0..=CLIENTS + self.mqtt.len();
@@ -118,9 +119,7 @@ impl World {
         for client in clients.chain(behind) {
             self.later(0, WorldEvent::ClientStep(client));
         }
-        while self.operations < self.plan.operations || !self.plan.is_over() {
-            self.step()?;
-        }
+        self.run_until(|world| world.operations >= world.plan.operations && world.plan.is_over())?;
         while self.hits().group("fault") < FAULTS {
             // Some faults of the plan found nothing to spoil.
             let fault = self
@@ -128,9 +127,7 @@ impl World {
                 .pick(&[Fault::Slow, Fault::FailedSync, Fault::Torn]);
             self.inject_fault(PlannedFault::Disk(fault))?;
             let enough = self.operations + 30;
-            while self.operations < enough {
-                self.step()?;
-            }
+            self.run_until(|world| world.operations >= enough)?;
         }
         if self.counters.group("crash") == 0 && self.machine.process.is_some() {
             // It was to be killed between two actions, but had none left.
@@ -142,7 +139,22 @@ impl World {
         self.check_at_rest()?;
         self.await_convergence()?;
         self.restart_empty()?;
+        self.check_settled()?;
         self.check_coverage()
+    }
+
+    /// Runs until a condition holds, but for no longer than a minute after the last client operation.
+    fn run_until(&mut self, is_done: impl Fn(&Self) -> bool) -> Result<(), Violation> {
+        let (mut operations, mut since) = (self.operations, self.now);
+        while !is_done(self) {
+            self.step()?;
+            if self.operations > operations {
+                (operations, since) = (self.operations, self.now);
+            } else if self.now > since + 60_000_000_000 {
+                return Err(Violation::new("liveness", self.roles()));
+            }
+        }
+        Ok(())
     }
 
     /// Stops the faults, lets the clients finish and leave, and waits until the broker has timed out those that
@@ -153,8 +165,8 @@ impl World {
             format_args!("world"),
             format_args!("comes to rest"),
         );
-        self.machines().for_each(Machine::stop_faults);
-        self.peer_network.held_until = [0; 2];
+        self.machines_mut().for_each(Machine::stop_faults);
+        self.peer_network.stop_faults();
         self.arbiter.stop_faults();
         self.listen()?;
         self.phase = Phase::Leave;
@@ -300,7 +312,7 @@ impl World {
         Ok(())
     }
 
-    /// Waits until both brokers of a pair have the same durable state.
+    /// Waits until the active broker and its replica have the same durable state, and the others are spares.
     fn await_convergence(&mut self) -> Result<(), Violation> {
         let stuck = self.now + 60_000_000_000;
         while let Some(difference) = self.difference() {
@@ -315,9 +327,12 @@ impl World {
         Ok(())
     }
 
-    /// Describes how the durable states of a pair differ, if they do.
+    /// Describes what keeps the brokers from having converged, if anything does.
     fn difference(&self) -> Option<String> {
-        let other = self.other.as_ref()?;
+        if self.layout.is_extended && !self.is_settled() {
+            return Some(self.roles());
+        }
+        let other = self.others.iter().find(|other| !other.is_spare())?;
         let digest = |machine: &Machine| {
             machine
                 .process
@@ -329,12 +344,19 @@ impl World {
         (!alike).then(|| format!("the one that serves has {own:?}, the other one {its:?}"))
     }
 
+    /// Describes the role of each broker.
+    fn roles(&self) -> String {
+        let roles = self
+            .machines()
+            .map(|it| (it.number, it.role(), it.is_spare()));
+        let roles: Vec<_> = roles.collect();
+        format!("the brokers do not settle; number, role and whether it is a spare: {roles:?}")
+    }
+
     /// Checks that the drained queues are still empty after a power loss, so every acknowledgement was durable.
     fn restart_empty(&mut self) -> Result<(), Violation> {
         self.crash(Crash::PowerLoss);
-        while !self.machine.open {
-            self.step()?;
-        }
+        self.run_until(|world| world.machine.open)?;
         let before = self.counters.get("event.message");
         self.drain()?;
         let came = self.counters.get("event.message") - before;
@@ -345,11 +367,28 @@ impl World {
         self.check_at_rest()
     }
 
+    /// Checks that replicated brokers settle again, that only the active one has opened a port with `whilePassive=closed`,
+    /// and that clients find it.
+    fn check_settled(&mut self) -> Result<(), Violation> {
+        if !self.layout.is_replicated() {
+            return Ok(());
+        }
+        self.run_until(Self::is_settled)?;
+        let closes = |it: &&Machine| !it.has_replica() && self.layout.closes_port[it.number];
+        let listening = self.machines().filter(closes).find(|it| it.is_listening());
+        if let Some(Machine { number, .. }) = listening {
+            let what = format!("node{number} listens beside the active broker");
+            return Err(Violation::new("port", what));
+        }
+        self.follow_hints()
+    }
+
     /// Checks that the run had enough operations, faults and crashes to prove anything.
     fn check_coverage(&mut self) -> Result<(), Violation> {
         let hits = self.hits();
         let faults = hits.group("fault");
         self.counters.merge(&hits);
+        self.counters.merge(&self.hints.counters);
         self.counters.add("run.operations", self.operations);
         self.counters.hit("run.seeds");
         let crashes = self.counters.group("crash");

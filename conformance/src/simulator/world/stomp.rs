@@ -20,7 +20,8 @@ impl World {
         self.select_machine_of(self.clients[number].link);
         if self.phase == Phase::Listen && self.clients[number].stage == Stage::Connected {
             // A broker that has just lost its replica neither answers nor reads its clients.
-            let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
+            let may_wait =
+                self.limits.as_ref().is_some_and(Limits::blocks) || self.layout.is_replicated();
             self.clients[number].heart_beat.check(self.now, may_wait)?;
         }
         match self.clients[number].stage {
