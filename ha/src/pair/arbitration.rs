@@ -10,6 +10,7 @@ use std::time::Duration;
 use hind_model::time::Instant;
 
 use super::order::{Order, View};
+use super::peer_rules::is_replaced_by;
 use super::{Active, AfterWrite, HaEvent, Pair, Progress, Role, send};
 use crate::arbiter::{Answer, Question, Register};
 use crate::event::Integrity;
@@ -476,7 +477,8 @@ impl Pair {
         let hello = peer.and_then(|peer| peer.hello.as_ref());
         let hello =
             hello.filter(|hello| hello.role == PeerRole::Idle && view.state.mark == Mark::In);
-        let hello = hello.filter(|it| self.may_ask(it, view) && !Self::is_replaced_by(it, view));
+        let hello =
+            hello.filter(|it| self.peer_rules(view).may_ask(it) && !is_replaced_by(it, view));
         hello.is_some_and(|hello| {
             let theirs = Rank {
                 mark: hello.mark as u8,

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use hind_engine::storage::{Level, PeerSynced, Position};
 
-use super::handshake::OTHER_NODE_ID;
 use super::order::{Order, View};
-use super::partner::last_peer;
+use super::peer_rules::{is_replaced_by, last_peer};
 use super::{AfterWrite, HaEvent, Pair, Role, send};
 use crate::event::Integrity;
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
@@ -39,7 +38,7 @@ fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bo
     // It has given up its files for an active broker that this one does not know. An arbiter would name one of this epoch.
     let has_cleared = other.history.is_empty()
         && other.epoch >= view.state.epoch.saturating_add(is_arbitrated.into());
-    is_spare || has_cleared || Pair::is_replaced_by(other, view)
+    is_spare || has_cleared || is_replaced_by(other, view)
 }
 
 fn log(event: Integrity, view: &mut View<'_>) {
@@ -66,30 +65,6 @@ impl Pair {
         }
     }
 
-    /// Why this broker does not pair with one of the two that states no node id, if it does not.
-    pub(super) fn check_without_node_id(
-        &self,
-        hello: &Hello,
-        view: &View<'_>,
-    ) -> Result<(), &'static str> {
-        let is_configured =
-            self.settings.peer_address.as_ref() == Some(&hello.address) || !hello.group.is_empty();
-        let has_data = view.end > Position(0) || self.damage.is_some();
-        let may_differ = hello.primary && (hello.node.is_none() || view.state.is_new());
-        if may_differ && has_data && !is_configured && !self.is_former_peer(hello, view) {
-            return Err(
-                "it is not at the address of this broker's former primary; name its connector in the cluster connection, or give both brokers a group-name",
-            );
-        }
-        let keeps_node = self.damage.is_some() || self.settings.primary;
-        match hello.node {
-            Some(node) if keeps_node && !view.state.is_new() && node != view.state.node_id => {
-                Err(OTHER_NODE_ID)
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Whether the idle peer holds less than this broker, so that waiting for it would be in vain.
     fn has_better_copy(&self, view: &View<'_>) -> Option<&Hello> {
         let link = self
@@ -105,7 +80,7 @@ impl Pair {
             && !may_have_successor(hello, self.is_arbitrated(), view)
             && self.damage.is_none()
             && hello.role == PeerRole::Idle
-            && self.may_ask(hello, view);
+            && self.peer_rules(view).may_ask(hello);
         (may_serve && is_better).then_some(hello)
     }
 

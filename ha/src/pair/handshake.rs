@@ -4,15 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::storage::Level;
-
 use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
-
-/// The reason for refusing a broker of another pair.
-pub(super) const OTHER_NODE_ID: &str = "it has another node id, so its data belongs to another pair; check the connectors and group-name";
 
 /// How long a broker may meet only brokers of other pairs before it logs their refusal. Its peer may start later than those.
 const STRANGER_GRACE: Duration = Duration::from_secs(30);
@@ -23,7 +18,7 @@ impl Pair {
         if self.yield_to_replacement(link, &hello, view) {
             return;
         }
-        if let Err(why) = self.validate_peer(link, &hello, view) {
+        if let Err(why) = self.peer_rules(view).validate(self.level_of(link), &hello) {
             if self.is_refusal_notable(link, &hello, view) && self.refused.insert(why) {
                 view.orders.push(Order::Tell(HaEvent::Refused(why)));
             }
@@ -114,44 +109,6 @@ impl Pair {
         Some(self.links.get(&link)?.hello.as_ref()?.broker)
     }
 
-    fn validate_peer(
-        &self,
-        link: LinkId,
-        hello: &Hello,
-        view: &View<'_>,
-    ) -> Result<(), &'static str> {
-        if hello.broker == view.state.broker_id {
-            return Err(
-                "it has this broker's id, so one data directory is a copy of the other; set the copy aside",
-            );
-        }
-        if hello.group != self.settings.group {
-            return Err("its group-name differs; give both brokers of a pair the same group-name");
-        }
-        // Two empty backups that name only each other have no primary to copy.
-        let lacks_primary = hello.node.is_none()
-            && view.is_blank()
-            && self.settings.peer_address.as_ref() == Some(&hello.address);
-        let may_be_alike = match self.settings.primary {
-            true => self.settings.coordination.is_some(),
-            false => self.level_of(link) >= Level::THIRD && !lacks_primary,
-        };
-        if hello.primary == self.settings.primary && !may_be_alike {
-            return Err(
-                "both brokers have the same role; configure one as <primary> and one as <backup>",
-            );
-        }
-        if hello.isolation != self.settings.isolation {
-            return Err(
-                "its isolation-policy or arbiter differs, so both brokers could become active; configure both alike",
-            );
-        }
-        match hello.node {
-            Some(node) if node != view.state.node_id && !view.is_blank() => Err(OTHER_NODE_ID),
-            _ => self.check_without_node_id(hello, view),
-        }
-    }
-
     /// Takes the transition that follows from the roles of both brokers.
     pub(super) fn react_to_peer_role(&mut self, view: &mut View<'_>) {
         let Some(link) = self.partner else {
@@ -175,7 +132,9 @@ impl Pair {
                 self.follow(&hello, view);
             }
             // R4: a spare says nothing about the active broker.
-            (Role::Idle | Role::Probing { .. }, PeerRole::Idle) if self.may_ask(&hello, view) => {
+            (Role::Idle | Role::Probing { .. }, PeerRole::Idle)
+                if self.peer_rules(view).may_ask(&hello) =>
+            {
                 self.role = Role::Idle;
                 if view.state.mark == Mark::In && !self.is_arbitrated() {
                     let rank = self.rank(view);

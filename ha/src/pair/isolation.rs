@@ -235,7 +235,7 @@ impl Pair {
     pub(super) fn activate_if_no_peer(&mut self, view: &mut View<'_>) {
         let has_no_peer = self.isolation == Some(Available)
             && matches!(self.role, Role::Idle)
-            && !self.has_peer(view)
+            && !self.peer_rules(view).has_peer()
             && view.state.mark != Mark::Out;
         if !has_no_peer {
             self.no_peer_until = None;

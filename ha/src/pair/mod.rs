@@ -29,6 +29,7 @@ mod isolation;
 mod lease;
 mod level;
 mod lifecycle;
+mod link;
 mod min_in_sync;
 mod network_check;
 mod options;
@@ -36,6 +37,7 @@ mod order;
 mod partner;
 mod passive;
 mod peer_lookup;
+mod peer_rules;
 mod port;
 mod probe;
 mod role;
@@ -52,14 +54,14 @@ use hind_model::time::Instant;
 
 pub use crate::event::{CheckEvent, HaEvent};
 use crate::identity::VoterSet;
-use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
+use crate::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
 use crate::quorum::Candidates;
 pub use active::{Active, Progress};
 use arbitration::Arbitration;
 use data_loss::Damage;
-use heartbeat::Heartbeats;
 pub use hind_model::ha::PairSettings;
+use link::Peer;
 use network_check::Check;
 #[doc(hidden)]
 pub use options::PairOptions;
@@ -86,54 +88,6 @@ enum AfterWrite {
     StepDown,
     ChangeVoterSet,
     OverrideVoterSet,
-}
-
-/// An open link, and the broker at its other end.
-#[derive(Debug)]
-struct Peer {
-    heartbeats: Heartbeats,
-    hello: Option<Hello>,
-    /// The highest format level that both ends support.
-    level: Level,
-    /// It has sent [`Message::ChecksNetwork`].
-    offers_check: bool,
-    /// A `Hello` that waits for [`Message::Recognized`], and whether that has come.
-    unrecognized: Option<Hello>,
-    has_recognized: bool,
-    /// The role in the last `Hello` that it was sent.
-    told_role: PeerRole,
-    /// Its `Hello` is older than records that came from it, or a new one is about to come.
-    is_hello_stale: bool,
-    /// It has sent [`Message::ClosesPort`].
-    closes_port: bool,
-    /// It has sent [`Message::Spare`], and no [`Message::Vacancy`] since.
-    is_full: bool,
-    /// Whether this broker, as the active one, lets it join.
-    admission: Admission,
-    /// It has sent [`Message::HasTail`], and has not joined since.
-    has_tail: bool,
-    /// It has become this broker's replica.
-    has_joined: bool,
-}
-
-impl Peer {
-    fn new(now: Instant) -> Self {
-        Self {
-            heartbeats: Heartbeats::new(now),
-            hello: None,
-            level: Level::FIRST,
-            offers_check: false,
-            unrecognized: None,
-            has_recognized: false,
-            told_role: PeerRole::Busy,
-            is_hello_stale: false,
-            closes_port: false,
-            is_full: false,
-            admission: Admission::Open,
-            has_tail: false,
-            has_joined: false,
-        }
-    }
 }
 
 /// The state machine of one broker of a replicated pair.

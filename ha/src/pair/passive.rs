@@ -259,13 +259,13 @@ impl Pair {
         }
         let rank = self.rank(view);
         if theirs < rank {
-            if self.may_ask(self.hello_at(link), view) {
+            if self.peer_rules(view).may_ask(self.hello_at(link)) {
                 // The peer does not know yet that this broker is idle too.
                 send(link, Message::Ask(rank), view);
             }
             return;
         }
-        if !self.may_consent_to(self.hello_at(link), view) {
+        if !self.peer_rules(view).may_consent_to(self.hello_at(link)) {
             return;
         }
         if view.state.mark == Mark::Out && view.state.epoch > theirs.epoch {
@@ -289,7 +289,7 @@ impl Pair {
     /// S2: the peer has the lower rank, and will not claim.
     pub(super) fn on_consent(&mut self, link: LinkId, epoch: u64, view: &mut View<'_>) {
         let is_candidate = matches!(self.role, Role::Idle) && view.state.mark == Mark::In;
-        if is_candidate && self.may_ask(self.hello_at(link), view) {
+        if is_candidate && self.peer_rules(view).may_ask(self.hello_at(link)) {
             self.claim(epoch.saturating_sub(1), view);
         }
     }

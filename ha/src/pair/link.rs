@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What a broker knows about each of its links.
+
+use hind_engine::storage::Level;
+use hind_model::time::Instant;
+
+use super::heartbeat::Heartbeats;
+use super::spares::Admission;
+use crate::peer::{Hello, PeerRole};
+
+/// An open link, and the broker at its other end.
+#[derive(Debug)]
+pub(super) struct Peer {
+    pub heartbeats: Heartbeats,
+    pub hello: Option<Hello>,
+    /// The highest format level that both ends support.
+    pub level: Level,
+    /// It has sent `ChecksNetwork`.
+    pub offers_check: bool,
+    /// A `Hello` that waits for `Recognized`, and whether that has come.
+    pub unrecognized: Option<Hello>,
+    pub has_recognized: bool,
+    /// The role in the last `Hello` that it was sent.
+    pub told_role: PeerRole,
+    /// Its `Hello` is older than records that came from it, or a new one is about to come.
+    pub is_hello_stale: bool,
+    /// It has sent `ClosesPort`.
+    pub closes_port: bool,
+    /// It has sent `Spare`, and no `Vacancy` since.
+    pub is_full: bool,
+    /// Whether this broker, as the active one, lets it join.
+    pub admission: Admission,
+    /// It has sent `HasTail`, and has not joined since.
+    pub has_tail: bool,
+    /// It has become this broker's replica.
+    pub has_joined: bool,
+}
+
+impl Peer {
+    pub fn new(now: Instant) -> Self {
+        Self {
+            heartbeats: Heartbeats::new(now),
+            hello: None,
+            level: Level::FIRST,
+            offers_check: false,
+            unrecognized: None,
+            has_recognized: false,
+            told_role: PeerRole::Busy,
+            is_hello_stale: false,
+            closes_port: false,
+            is_full: false,
+            admission: Admission::Open,
+            has_tail: false,
+            has_joined: false,
+        }
+    }
+}
