@@ -12,6 +12,7 @@ from contextlib import ExitStack, closing, suppress
 import pytest
 
 from support.broker import PASSWORD, USER, Broker, core_settings, wait_until
+from support.browser import Browser
 from support.disk import file_system, frozen
 from support.raw_stomp import RawStomp
 from support.replicated_pair import ReplicatedPair, wait_for_log
@@ -163,6 +164,12 @@ def command(broker, *words):
     return subprocess.run([broker.program, *words, *login], capture_output=True, text=True, timeout=SECONDS, check=False)
 
 
+def overview(broker):
+    browser = Browser(broker)
+    browser.log_in()
+    return browser.request("/console/").text
+
+
 def explained(broker):
     """What `explainQueue` finds over HTTP."""
     mbean = broker.http("/console/jolokia/search/org.apache.activemq.artemis:broker=*").json()["value"][0]
@@ -188,6 +195,7 @@ def test_with_min_in_sync_a_send_waits_for_the_backup_and_the_cause_is_named(hin
         assert "orders" in command(primary, "queue", "stat").stdout
         assert command(primary, "check", "node", "--up", "--primary").returncode == 0
         assert json.loads(get(primary, "/readyz")[1])["replica"] == "absent"
+        assert "waits for a replica" in overview(primary)
         with pytest.raises(TimeoutError):
             client.frame(0.1)
 
@@ -210,13 +218,14 @@ def test_a_spare_is_named_and_is_healthy(hind, stack):
 
     pair = ReplicatedPair(stack, hind)
     peers = ",".join(f"tcp://127.0.0.1:{it.port('core')}" for it in (pair.primary, pair.backup))
-    flags = ["--no-autotune", "--replicated", "--backup", "--static-cluster", peers, "--cluster-user", "pair", "--cluster-password", "secret"]
+    flags = ["--no-autotune", "--replicated", "--backup", "--static-cluster", peers, *CREDENTIALS]
     spare = stack.enter_context(Spare(hind, flags))
     expect(spare, "spare passive", "readyz")
     status, body = get(spare, "/readyz?standby")
     assert (status, json.loads(body)["role"], json.loads(body)["replica"]) == (200, "passive", "spare")
     assert re.findall(r'^artemis_replica_state\{.*state="(.*)"\} 1$', get(spare, "/metrics")[1], re.MULTILINE) == ["spare"]
     assert "is a spare backup" in explained(spare)[0]["text"]
+    assert "place taken" in overview(spare)
     expect(pair.primary)
     pair.fail_over(kill=True)
     expect(spare, "passive", "readyz")

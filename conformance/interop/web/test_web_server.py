@@ -9,12 +9,11 @@ import ssl
 import subprocess
 import time
 from contextlib import ExitStack
-from http.cookies import SimpleCookie
-from urllib.parse import urlencode
 
 import pytest
 
 from support.broker import ACTIVE, PASSWORD, USER, WEB_PORT, WEB_STARTED, Broker, free_offset, wait_until
+from support.browser import Browser
 from support.paths import TLS_SAMPLES
 from support.stomp_py import Client, over_stomp
 
@@ -56,31 +55,6 @@ class Edited(Broker):
     def read_log(self, name):
         path = self.instance / "log" / name
         return path.read_text(encoding="utf-8") if path.exists() else ""
-
-
-class Browser:
-    """Keeps cookies, and sends no Basic credentials."""
-
-    def __init__(self, broker, tls=None):
-        self.broker, self.tls, self.cookies = broker, tls, {}
-
-    def request(self, path, form=None, **headers):
-        headers |= {"Cookie": "; ".join(f"{name}={value}" for name, value in self.cookies.items()), "Origin": None}
-        if form is not None:
-            form, headers["Content-Type"] = urlencode(form), "application/x-www-form-urlencoded"
-        reply = self.broker.http(path, form, headers=headers, login=None, tls=self.tls)
-        for line in reply.headers.get_all("Set-Cookie", []):
-            self.cookies |= {name: cookie.value for name, cookie in SimpleCookie(line).items()}
-        return reply
-
-    def token(self, path):
-        return re.search(r'name="csrf" value="(\w+)"', self.request(path).text).group(1)
-
-    def log_in(self, user=USER, password=PASSWORD, **more):
-        return self.request("/console/login", {"user": user, "password": password, "csrf": self.token("/console/login"), **more})
-
-    def is_logged_in(self):
-        return self.request("/console/").status == 200
 
 
 @pytest.fixture(scope="module")

@@ -262,7 +262,7 @@ impl Node {
         // A9 does not apply: the merging broker can become the replica only afterwards.
         let merged = replication.durable(self.storage.stored());
         replication.confirm_merge(merged.max(self.engine.gate().durable()), effects);
-        replication.report_replica_wait(now.monotonic, effects);
+        replication.report_replica_wait(now.monotonic, &self.engine, effects);
         if replication.advance_feed(&mut self.storage, &self.scrub, effects) {
             self.decide(now, effects, Pair::live);
         }

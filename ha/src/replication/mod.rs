@@ -214,9 +214,12 @@ impl Replication {
         self.gate_limit().map_or(stored, |limit| limit.min(stored))
     }
 
-    /// The end of a turn: logs that acknowledgements wait for a replica (A9), or no longer do.
-    pub fn report_replica_wait(&mut self, now: Instant, effects: &mut Effects) {
-        if self.pair.serves() {
+    /// The end of a turn: logs that acknowledgements wait for a replica (A9), or no longer do. A broker that scales down has
+    /// no clients that could wait.
+    pub fn report_replica_wait(&mut self, now: Instant, engine: &Engine, effects: &mut Effects) {
+        if engine.is_scaling_down() || engine.has_scaled_down() {
+            self.replica_wait = ReplicaWait::None;
+        } else if self.pair.serves() {
             let waits = self.pair.lacks_required_replica();
             effects
                 .turnings

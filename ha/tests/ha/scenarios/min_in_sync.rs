@@ -316,9 +316,12 @@ fn a_scale_down_opens_the_gate_once_the_clients_have_left() {
     let active = &mut pair.brokers[0];
     active.send(PRODUCER, message("q", "x"), Some(Anycast));
     active.input(Input::Operator(Operation::Stop));
+    scale_down::accept(active, "target");
     active.pass(100);
     assert_eq!(active.told(PRODUCER), ["Stopping"]);
     active.lose(PRODUCER);
     assert!(active.node.engine().is_scaling_down());
     assert_eq!(active.node.engine().gate().waiting(), 0);
+    active.pass(3_000);
+    assert!(!active.ha_events.contains(&HaEvent::AwaitsReplica));
 }

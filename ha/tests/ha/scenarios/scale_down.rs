@@ -93,7 +93,7 @@ fn without_a_target_the_node_stops_with_its_messages() {
 }
 
 /// Accepts the next attempt as the node with this id.
-fn accept(broker: &mut Broker, node_id: &str) {
+pub(crate) fn accept(broker: &mut Broker, node_id: &str) {
     let id = take_dial(broker).expect("a dial");
     broker.input(Input::Connected(ConnectionId(MACHINE)));
     let (node_id, is_hind) = (Some(node_id.into()), true);
