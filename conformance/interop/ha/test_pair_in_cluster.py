@@ -14,7 +14,6 @@ from support.loopback_cluster import (
     SINGLE,
     connector,
     group,
-    in_role,
     launch,
     wait,
     wait_in_sync,
@@ -35,6 +34,11 @@ def wait_for_topology(observers, *nodes):
     expected = {active.address: backup[0].address if backup else None for active, *backup in nodes}
     for observer in observers:
         wait(lambda observer=observer: observer.serves() and observer.topology() == expected, f"{observer.address} knows {expected}")
+
+
+def wait_for_voters(active, replica, node):
+    wait(lambda: active.voters() == {active.address, replica.address, node.address}, "the active broker, its replica and the node vote")
+    wait_in_sync(active, replica)
 
 
 def start_in_turn(members):
@@ -132,10 +136,9 @@ def assert_forwards(node, active, text):
 
 @pytest.mark.parametrize("ports", ["closed", "redirect"])
 def test_another_node_follows_a_set_of_three_through_two_failovers(cluster_of, ports):
-    """The node's connectors name only the primary. The set follows `safe`, because two of its four voters would be gone."""
+    """The node's connectors name only the primary. It is the third voter of the set."""
     cluster = cluster_of("a", "b", "c", "node")
-    policy = in_role("<isolation-policy>safe</isolation-policy>")
-    a, b, c = (cluster.create(name, PRIMARY if name == "a" else BACKUP, policy, while_passive(ports), knows="abc") for name in "abc")
+    a, b, c = (cluster.create(name, PRIMARY if name == "a" else BACKUP, while_passive(ports), knows="abc") for name in "abc")
     node = cluster.create("node", SINGLE, bridge_to(a.address), knows="a")
     launch([a, b, node])
     wait_in_sync(a, b)
@@ -143,11 +146,13 @@ def test_another_node_follows_a_set_of_three_through_two_failovers(cluster_of, p
     wait(lambda: SPARE in c.log_text(), "the second backup waits")
     wait_for_topology([a, node], (a, b), (node,))
     assert_forwards(node, a, "first")
+    wait_for_voters(a, b, node)
 
     a.kill9()
     wait_in_sync(b, c)
     wait_for_topology([b, node], (b, c), (node,))
     assert_forwards(node, b, "second")
+    wait_for_voters(b, c, node)
 
     b.kill9()
     wait(lambda: c.address in node.topology(), "the node knows the last broker as active")
