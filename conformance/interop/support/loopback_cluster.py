@@ -3,7 +3,7 @@
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -106,7 +106,7 @@ class LoopbackCluster:
 
     def __init__(self, stack: ExitStack, program: Path, names: Iterable[str]) -> None:
         self.stack, self.program = stack, program
-        self.offsets: Mapping[str, int] = {name: free_offset() for name in names}
+        self.offsets = {name: free_offset() for name in names}
         self.members: list[Member] = []
 
     def address(self, name: str) -> str:
