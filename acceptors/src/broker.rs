@@ -262,7 +262,7 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
 
 /// If a Core port of a replicated broker is closed while it is passive, it connects to those that may need its vote.
 fn offer_vote_while_passive(options: &BrokerOptions, context: &SharedContext) {
-    let (Some(vote_server), Some(peers)) = (context.vote_server.get(), &options.peers) else {
+    let Some(vote_server) = context.vote_server.get() else {
         return;
     };
     let closes = options.acceptors.iter().any(|acceptor| {
@@ -272,8 +272,10 @@ fn offer_vote_while_passive(options: &BrokerOptions, context: &SharedContext) {
             .any(|it| it.protocol == Protocol::Core);
         has_core && acceptor.while_passive() == WhilePassive::Closed
     });
-    if closes {
-        let offer = Arc::clone(vote_server).offer(options.dialer.clone(), peers.dial.clone());
+    if closes && options.peers.is_some() {
+        let peers = Arc::clone(&context.peers);
+        let offer =
+            Arc::clone(vote_server).offer(options.dialer.clone(), move || peers.addresses());
         let mut serves = context.serves.subscribe();
         // A broker that has served becomes passive only by a new start.
         tokio::spawn(async move {

@@ -223,8 +223,8 @@ mod tests {
         }
 
         fn offer(&self, to: &[&Self]) -> JoinHandle<()> {
-            let configured = to.iter().map(|it| it.address.clone()).collect();
-            tokio::spawn(Arc::clone(&self.server).offer(Dialer::default(), configured))
+            let known: Vec<_> = to.iter().map(|it| it.address.clone()).collect();
+            tokio::spawn(Arc::clone(&self.server).offer(Dialer::default(), move || known.clone()))
         }
 
         /// Publishes the topology of a broker whose node `active` serves.

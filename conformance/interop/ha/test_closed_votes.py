@@ -14,7 +14,7 @@ from support.paths import TLS_SAMPLES
 
 CLOSED = while_passive("closed")
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=55)]
+pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
 
 
 def wait_closed(active, standby):
@@ -133,9 +133,11 @@ def test_brokers_on_one_address_do_not_vote_and_fail_over_by_the_votes_of_others
     assert not list(backup.instance.rglob("votes.state"))
 
 
-def test_the_closed_standby_of_another_pair_is_a_witness(cluster_of):
+@pytest.mark.step("witness", seconds=20)
+@pytest.mark.parametrize("own_witnesses", [["a", "b"], []], ids=["one of three", "the only one"])
+def test_the_closed_standby_of_another_pair_is_a_witness(cluster_of, own_witnesses):
     cluster = cluster_of("a", "b", "other", "other-backup")
-    arbiter = witnesses(*map(cluster.address, ["a", "b", "other-backup"]))
+    arbiter = witnesses(*map(cluster.address, [*own_witnesses, "other-backup"]))
     primary, backup = (cluster.create(name, role, CLOSED, group("one"), arbiter) for name, role in [("a", PRIMARY), ("b", BACKUP)])
     other = [cluster.create(name, role, CLOSED, group("two")) for name, role in [("other", PRIMARY), ("other-backup", BACKUP)]]
     launch(cluster.members)

@@ -133,6 +133,15 @@ impl Peers {
         tokio::spawn(dial::maintain(Arc::clone(self), address.to_owned(), lost));
     }
 
+    /// The configured and the discovered addresses of other brokers (`host:port`).
+    #[doc(hidden)]
+    pub fn addresses(&self) -> Vec<String> {
+        let mut all = self.resolved.addresses();
+        all.extend(self.found.lock().iter().cloned());
+        all.extend(self.options.iter().flat_map(|it| &it.dial).cloned());
+        all
+    }
+
     /// Whether the broker connects to those that it discovers.
     fn dials_discovered(&self) -> bool {
         let options = self.options.as_ref();

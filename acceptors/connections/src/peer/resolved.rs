@@ -15,6 +15,12 @@ use super::Peers;
 #[derive(Debug, Default)]
 pub(super) struct Resolved(Mutex<BTreeMap<String, DropGuard>>);
 
+impl Resolved {
+    pub fn addresses(&self) -> Vec<String> {
+        self.0.lock().keys().cloned().collect()
+    }
+}
+
 impl Peers {
     /// The DNS group of the pair has gained or lost an address.
     pub(crate) fn resolved(self: &Arc<Self>, address: &str, is_there: bool) {

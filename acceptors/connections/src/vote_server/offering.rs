@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A passive broker with closed ports connects to the other brokers of its cluster, and answers their questions there.
 //!
-//! It knows its static connectors and its peer. The heartbeats of the active peer name the other brokers.
+//! It knows its static connectors, the discovered brokers and its peer.
+//! The heartbeats of the active peer name the other members.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_ha::quorum::offer::{Purpose, Request, frame_of, greeting};
 use hind_system::entropy;
-use tokio::sync::watch;
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -24,6 +25,8 @@ use crate::connector::dialer::Dialer;
 const PAUSE: Duration = Duration::from_millis(500);
 /// The pause doubles up to this while a broker declines the offer, as Artemis and earlier releases do.
 const DECLINED_PAUSE_MAX: Duration = Duration::from_secs(30);
+/// The interval at which the addresses of the other brokers are collected.
+const REFRESH: Duration = Duration::from_millis(250);
 /// The most brokers to which the vote is offered.
 const BROKERS_MAX: usize = 1_000;
 
@@ -34,12 +37,12 @@ struct Offering {
     dialer: Dialer,
     greeting: Bytes,
     /// The brokers that the active peer named last.
-    learnt: watch::Sender<Vec<String>>,
+    learnt: Mutex<Vec<String>>,
 }
 
 impl VoteServer {
-    /// Offers this broker's vote to `configured` (`host:port`) and to the brokers of its cluster, until it is cancelled.
-    pub async fn offer(self: Arc<Self>, dialer: Dialer, configured: Vec<String>) {
+    /// Offers this broker's vote to the `known` addresses and to the members of its cluster, until it is cancelled.
+    pub async fn offer(self: Arc<Self>, dialer: Dialer, known: impl Fn() -> Vec<String>) {
         let (Some(own), Some(member)) = (self.own.clone(), &self.options.member) else {
             return;
         };
@@ -53,20 +56,21 @@ impl VoteServer {
             server: self,
             own,
             dialer,
-            learnt: watch::Sender::default(),
+            learnt: Mutex::default(),
         });
-        offering.follow_cluster(&configured).await;
+        offering.follow_cluster(known).await;
     }
 }
 
 impl Offering {
     /// Keeps a task for each broker. Before the first topology it is not known whether the peer shares the address.
-    async fn follow_cluster(self: Arc<Self>, configured: &[String]) {
-        let (mut topology, mut learnt) = (self.own.topology.clone(), self.learnt.subscribe());
+    async fn follow_cluster(self: Arc<Self>, known: impl Fn() -> Vec<String>) {
+        let mut topology = self.own.topology.clone();
         let mut tasks: BTreeMap<String, DropGuard> = BTreeMap::new();
         while topology.wait_for(Option::is_some).await.is_ok() && !self.own.is_shared() {
-            let mut wanted = brokers(&topology.borrow_and_update());
-            wanted.extend(learnt.borrow_and_update().iter().chain(configured).cloned());
+            let mut wanted = brokers(&topology.borrow());
+            wanted.extend(known());
+            wanted.extend(self.learnt.lock().iter().cloned());
             wanted.remove(&*self.own.address);
             tasks.retain(|address, _| wanted.contains(address));
             for address in wanted {
@@ -77,10 +81,7 @@ impl Offering {
                     tokio::spawn(unwanted.run_until_cancelled_owned(task));
                 }
             }
-            tokio::select! {
-                _ = topology.changed() => {}
-                _ = learnt.changed() => {}
-            }
+            sleep(REFRESH).await;
         }
     }
 
@@ -124,8 +125,8 @@ impl Offering {
             Request::Question(fields) => self.server.ask_own(fields).await,
             Request::Brokers(brokers) => {
                 let topology = self.own.topology.borrow().clone()?;
-                if topology.active.as_deref() == Some(sender) && *self.learnt.borrow() != brokers {
-                    self.learnt.send_replace(brokers);
+                if topology.active.as_deref() == Some(sender) {
+                    *self.learnt.lock() = brokers;
                 }
                 None
             }
