@@ -339,8 +339,14 @@ impl Pair {
     /// The peer's epoch, if the peer is active and outranks this broker.
     pub(super) fn surpassed_by(&self, link: LinkId, view: &View<'_>) -> Option<u64> {
         let other = self.hello_at(link);
-        let theirs = (other.epoch, other.primary);
-        let is_above = theirs > (view.state.epoch, self.settings.primary);
+        // Two backups can be active in the same epoch.
+        let theirs = (other.epoch, other.primary, other.broker);
+        let is_above = theirs
+            > (
+                view.state.epoch,
+                self.settings.primary,
+                view.state.broker_id,
+            );
         (other.role == PeerRole::Active && is_above).then_some(other.epoch)
     }
 

@@ -113,8 +113,9 @@ impl Pair {
             self.voter_set.version,
             view.state.epoch,
             self.settings.primary,
+            view.state.broker_id,
         );
-        if own < (hello.electorate.version, epoch, hello.primary) {
+        if own < (hello.electorate.version, epoch, hello.primary, hello.broker) {
             view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
             self.step_down(view);
