@@ -105,6 +105,12 @@ impl World {
                 true
             }
             Integrity::AwaitsRepair(_) | Integrity::JournalRot { .. } => here,
+            // The peer has merged its side of a split brain into a third broker and cut it off, and this broker was its replica.
+            Integrity::PeerLostRecords
+                if self.layout.has_spares() && self.counters.get("pair.merged") > 0 =>
+            {
+                true
+            }
             Integrity::PeerLostData
             | Integrity::PeerLostRecords
             | Integrity::PrimaryReplaced(_) => here || there,

@@ -32,6 +32,8 @@ pub(super) struct Machine {
     pub ending: bool,
     /// It hands over to its peer, and may be too late for a client that comes.
     pub hands_over: bool,
+    /// It was handing over when a third broker became active, and goes on with its clients' commands if that fails.
+    pub is_overtaken: bool,
     /// When the process asked to be woken.
     pub wake: Option<u64>,
     /// The events queued for a suspended process; `None`: it is not suspended.
@@ -67,6 +69,7 @@ impl Machine {
             open: false,
             ending: false,
             hands_over: false,
+            is_overtaken: false,
             wake: None,
             suspended: None,
             actions_left: None,

@@ -4,8 +4,10 @@
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_ha::input::DiskUsage;
+use hind_ha::pair::Role;
 use hind_ha::policy::IsolationPolicy;
 
+use super::machine::Machine;
 use super::{World, WorldEvent, clocks, connection_id, protocol_of};
 use crate::simulator::check::{self, Violation};
 use crate::simulator::disk::bulk::Name;
@@ -107,7 +109,11 @@ impl World {
         } else if !self.layout.is_replicated() || self.serving == Some(number) {
             self.serving = None;
             self.has_served(number);
+        } else if self.machine.is_overtaken {
+            let connections = links.iter().map(|(_, connection)| *connection);
+            self.model.one_crashed(connections);
         }
+        self.machine.is_overtaken = false;
         for (id, _) in links {
             self.cut(id);
             let after = self.random.between(10_000, 2_000_000);
@@ -395,7 +401,14 @@ impl World {
             return self.counters.hit("pair.fork");
         }
         if let Some(before) = self.serving.replace(self.machine.number) {
-            self.has_served(before);
+            let may_resume = |it: &&mut Box<Machine>| {
+                it.number == before && matches!(it.role(), Some(Role::Frozen { .. }))
+            };
+            let frozen = self.others.iter_mut().find(may_resume);
+            match frozen.filter(|_| available && self.layout.has_spares()) {
+                Some(frozen) => frozen.is_overtaken = true,
+                None => self.has_served(before),
+            }
         }
         for other in &mut self.others {
             other.open = false;
