@@ -199,7 +199,7 @@ impl Node {
             Input::Disk(completion) => self.disk(now, completion, effects),
             Input::Operator(Operation::Stop) => self.stop(now, effects),
             Input::Operator(Operation::Force) => match &mut self.store {
-                Some(store) => store.force(),
+                Some(store) => store.force(effects),
                 None if self
                     .replication
                     .as_mut()

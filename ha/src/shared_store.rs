@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers over one disk: the holder of the store's lock serves (`docs/internals/ha-protocol.md`, §5, "Shared store").
+//! A primary and its backups over one disk: the holder of the store's lock serves (`docs/internals/ha-protocol.md`, §5, "Shared store").
 //!
 //! ```text
 //! AwaitingLock ─ locked, and not reserved ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ restarts
@@ -7,15 +7,18 @@
 //!      └──┘ locked, but reserved for the primary
 //! ```
 //!
-//! There is one journal, so neither broker can be behind. No clock is involved: the operating system releases the lock
+//! There is one journal, so no broker can be behind. No clock is involved: the operating system releases the lock
 //! when its holder is gone. The lock file holds only the last holder's intent and address.
+//!
+//! A waiting primary takes over first, then the holder of the backup lock, then the further backups. The active broker
+//! announces the first of them that can read the store.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_engine::engine::Engine;
 use hind_engine::management::facts::Backup;
-use hind_engine::storage::Level;
+use hind_engine::storage::{Level, Storage};
 use hind_model::time::Instant;
 use hind_model::topology::Topology;
 
@@ -29,6 +32,8 @@ pub use hind_model::ha::StoreSettings;
 
 #[doc(hidden)]
 pub use crate::compat::shared_store::*;
+#[doc(hidden)]
+pub use crate::{event::SharedStoreEvent, store_lock::WaitingBroker};
 
 /// What a node does after an event at the lock.
 #[derive(Debug)]
@@ -39,8 +44,6 @@ pub(crate) enum AfterLockEvent {
     Stop,
     /// It has lost the lock for this reason, and acknowledges nothing more.
     Fail(String),
-    /// Its store may rise to this format level.
-    AllowLevel(Level),
 }
 
 /// The state of a node with a shared store.
@@ -48,8 +51,12 @@ pub(crate) enum AfterLockEvent {
 pub(crate) struct Store {
     settings: StoreSettings,
     signature: Signature,
-    /// The peer's address.
-    other: Option<Arc<str>>,
+    /// The brokers that wait for the lock, in the order in which they take over.
+    waiting: Vec<WaitingBroker>,
+    /// Those of them that cannot read the store. Each is logged once.
+    too_old: Vec<WaitingBroker>,
+    /// The waiting primary did not take the lock that this backup left to it. It is passed over until it restarts.
+    is_primary_hung: bool,
     /// The last time at which another process was seen to hold the lock.
     held: Option<Instant>,
     /// An operator has forced this broker to serve, although the store may be reserved for the primary.
@@ -72,7 +79,9 @@ impl Store {
         Self {
             settings,
             signature: Signature::default(),
-            other: None,
+            waiting: Vec::new(),
+            too_old: Vec::new(),
+            is_primary_hung: false,
             held: None,
             forced: false,
             is_failing_back: false,
@@ -88,20 +97,31 @@ impl Store {
         self.held
     }
 
-    pub fn force(&mut self) {
-        self.forced = true;
+    pub fn force(&mut self, effects: &mut Effects) {
+        if self.is_further_backup() {
+            let refused = HaEvent::SharedStore(SharedStoreEvent::NotForced);
+            effects.turnings.push(refused);
+        } else {
+            self.forced = true;
+        }
     }
 
-    /// Whether this broker may keep the lock. A waiting primary that does not take it is hung, and is given only a few
-    /// seconds.
+    fn is_further_backup(&self) -> bool {
+        self.logged == Some(HaEvent::SharedStore(SharedStoreEvent::AwaitsBackupLock))
+    }
+
+    /// Whether this broker may keep the lock. A waiting primary goes first even without `allow-failback`, because it is the
+    /// one that clients were told of. If it does not take the lock it is hung, and is given only a few seconds.
     fn may_serve(&mut self, legacy: FailoverIntent, other: &PeerStatus, now: Instant) -> bool {
         const PRIMARY_TIMEOUT: Duration = Duration::from_secs(3);
         if self.settings.primary || self.forced {
             return true;
         }
-        if other.waits && self.settings.standby.allow_failback {
+        if other.waits {
             let since = *self.yields_since.get_or_insert(now);
-            return legacy != FailoverIntent::Kept && now.since(since) > PRIMARY_TIMEOUT;
+            self.is_primary_hung =
+                legacy != FailoverIntent::Kept && now.since(since) > PRIMARY_TIMEOUT;
+            return self.is_primary_hung;
         }
         self.yields_since = None;
         matches!(legacy, FailoverIntent::Open | FailoverIntent::Leaving)
@@ -109,7 +129,7 @@ impl Store {
 
     /// Whether it serves as soon as the lock is free.
     pub fn may_take_over(&self) -> bool {
-        self.logged != Some(HaEvent::LeftToPrimary)
+        self.logged != Some(HaEvent::LeftToPrimary) && !self.is_further_backup()
     }
 
     /// Lets the waiting broker take over when this one stops, whatever the configuration says.
@@ -134,11 +154,28 @@ impl Store {
         }
     }
 
-    /// Publishes the topology to clients, if it has changed.
-    fn publish_topology(&mut self, epoch: u64, is_here: bool, effects: &mut Effects) {
-        let own = self.settings.address.clone();
-        let other = self.other.clone();
-        let (active, backup) = if is_here { (own, other) } else { (other, own) };
+    /// The waiting brokers that can take over, in the order in which they do.
+    fn successors(&self) -> impl Iterator<Item = &WaitingBroker> {
+        let is_hung = |it: &WaitingBroker| it.is_primary && self.is_primary_hung;
+        let waiting = self.waiting.iter();
+        waiting.filter(move |it| !is_hung(it) && !self.too_old.contains(it))
+    }
+
+    fn successor_address(&self, rank: usize) -> Option<Arc<str>> {
+        self.successors().nth(rank)?.address.clone()
+    }
+
+    /// Publishes the topology to clients, if it has changed. Nothing is published before a holder has written the node id.
+    fn publish_topology(
+        &mut self,
+        epoch: u64,
+        is_here: bool,
+        (active, backup): (Option<Arc<str>>, Option<Arc<str>>),
+        effects: &mut Effects,
+    ) {
+        if self.signature.node_id.is_empty() {
+            return;
+        }
         let mut topology = Topology {
             node_id: Arc::clone(&self.signature.node_id),
             event: 0,
@@ -160,6 +197,28 @@ impl Store {
         effects.topology = Some(topology);
     }
 
+    /// Publishes this broker as the active one, with the first successor that can read a store of this level.
+    fn announce(&mut self, level: Level, effects: &mut Effects) {
+        let too_old = self.waiting.iter().filter(|it| !it.reads(level));
+        let too_old: Vec<_> = too_old.cloned().collect();
+        for broker in too_old.iter().filter(|it| !self.too_old.contains(it)) {
+            let address = broker.address.clone();
+            let event = SharedStoreEvent::TooOld { address, level };
+            effects.turnings.push(HaEvent::SharedStore(event));
+        }
+        self.too_old = too_old;
+        let brokers = (self.settings.address.clone(), self.successor_address(0));
+        self.publish_topology(self.signature.epoch, true, brokers, effects);
+    }
+
+    /// The format level to which the store may rise: the lowest of the waiting brokers. While the primary or every backup
+    /// is down, its level is unknown, and it must still be able to return.
+    fn allowed_level(&self) -> Level {
+        let has_primary = self.settings.primary || self.waiting.iter().any(|it| it.is_primary);
+        let lowest = self.waiting.iter().map(|it| it.level).min().flatten();
+        lowest.filter(|_| has_primary).unwrap_or(Level::FIRST)
+    }
+
     /// Handles an event at the lock of the store.
     #[must_use]
     pub fn on_event(
@@ -168,73 +227,131 @@ impl Store {
         event: StoreEvent,
         stage: &Stage,
         engine: &mut Engine,
+        storage: &mut Storage,
         effects: &mut Effects,
     ) -> Option<AfterLockEvent> {
+        let awaits_lock = matches!(stage, Stage::AwaitingLock);
         match event {
-            StoreEvent::Held(asked, signature) if matches!(stage, Stage::AwaitingLock) => {
-                self.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
-                self.other.clone_from(&signature.address);
-                let epoch = signature.epoch;
-                self.signature = signature;
-                self.publish_topology(epoch, false, effects);
-                let primary = self.settings.primary;
-                let node_id = Arc::clone(&self.signature.node_id);
-                self.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
+            StoreEvent::Held(asked, signature) if awaits_lock => {
+                self.stand_by(asked, signature, effects)
             }
-            StoreEvent::Locked(signature, other) if matches!(stage, Stage::AwaitingLock) => {
-                self.held = None;
-                let may_serve = self.may_serve(signature.legacy, &other, now);
-                self.other = other.address.or(self.other.take());
-                if other.waits {
-                    engine.set_backup_state(Backup::Waiting);
-                }
-                if !may_serve {
-                    effects.store.push(StoreRequest::LetGo);
-                    if !other.waits {
-                        self.log_once(HaEvent::LeftToPrimary, effects);
-                    }
-                    return None;
-                }
-                let primary = self.settings.primary;
-                self.log_once(HaEvent::HasLock { primary }, effects);
-                effects.store.push(StoreRequest::Open);
-                return Some(AfterLockEvent::Recover);
+            StoreEvent::BackupLockHeld(held, signature) if awaits_lock => {
+                self.await_backup_lock(held, signature, effects)
             }
-            StoreEvent::Other(other) => {
-                self.other = other.address.or(self.other.take());
-                engine.set_backup_state(if other.waits {
-                    Backup::Waiting
-                } else {
-                    Backup::Absent
+            StoreEvent::Locked(signature, other) if awaits_lock => {
+                return self.on_locked(now, signature, &other, effects);
+            }
+            // It was in flight when the stage changed.
+            StoreEvent::Held(..) | StoreEvent::BackupLockHeld(..) | StoreEvent::Locked(..) => {}
+            StoreEvent::Waiting(waiting) => {
+                self.is_primary_hung &= waiting.iter().any(|it| it.is_primary);
+                self.waiting = waiting;
+                return self.apply_waiting(stage, engine, storage, effects);
+            }
+            StoreEvent::Other(PeerStatus { address, waits }) => {
+                let peer = waits.then_some(WaitingBroker {
+                    address,
+                    is_primary: !self.settings.primary,
+                    level: None,
                 });
-                if !matches!(stage, Stage::Serving) {
-                    return None;
-                }
-                let epoch = self.signature.epoch;
-                self.publish_topology(epoch, true, effects);
-                if other.waits && !self.settings.primary && self.settings.standby.allow_failback {
-                    self.is_failing_back = true;
-                    self.log_once(HaEvent::PrimaryReturns, effects);
-                    return Some(AfterLockEvent::Stop);
-                }
-            }
-            StoreEvent::OtherLevel(level) => {
-                return Some(AfterLockEvent::AllowLevel(level.unwrap_or(Level::FIRST)));
+                let event = StoreEvent::Waiting(peer.into_iter().collect());
+                return self.on_event(now, event, stage, engine, storage, effects);
             }
             StoreEvent::Signed(FailoverIntent::Leaving) => {
                 self.is_leaving = true;
                 return Some(AfterLockEvent::Stop);
             }
-            StoreEvent::Signed(_) => {}
+            // The list may have come during the recovery.
+            StoreEvent::Signed(_) => return self.apply_waiting(stage, engine, storage, effects),
             StoreEvent::Lost(why) => return Some(AfterLockEvent::Fail(why)),
-            // It was in flight when the stage changed.
-            StoreEvent::Held(..) | StoreEvent::Locked(..) => {}
         }
         None
     }
 
+    /// Another process holds the lock, and this broker requests it.
+    fn stand_by(&mut self, asked: Instant, signature: Signature, effects: &mut Effects) {
+        self.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
+        let brokers = (signature.address.clone(), self.settings.address.clone());
+        let (primary, node_id) = (self.settings.primary, Arc::clone(&signature.node_id));
+        self.signature = signature;
+        self.publish_topology(self.signature.epoch, false, brokers, effects);
+        self.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
+    }
+
+    /// A further backup redirects its clients to the active broker, and does not name itself as the backup.
+    fn await_backup_lock(
+        &mut self,
+        held: Option<Instant>,
+        signature: Signature,
+        effects: &mut Effects,
+    ) {
+        // With any other intent, the holder is stopping or has not begun to serve.
+        self.held = held.filter(|_| signature.legacy == FailoverIntent::Open);
+        let brokers = (signature.address.clone(), None);
+        self.signature = signature;
+        self.publish_topology(self.signature.epoch, false, brokers, effects);
+        let event = HaEvent::SharedStore(SharedStoreEvent::AwaitsBackupLock);
+        self.log_once(event, effects);
+    }
+
+    fn on_locked(
+        &mut self,
+        now: Instant,
+        previous: Signature,
+        other: &PeerStatus,
+        effects: &mut Effects,
+    ) -> Option<AfterLockEvent> {
+        self.held = None;
+        if !self.may_serve(previous.legacy, other, now) {
+            effects.store.push(StoreRequest::LetGo);
+            if !other.waits {
+                self.log_once(HaEvent::LeftToPrimary, effects);
+            }
+            return None;
+        }
+        let primary = self.settings.primary;
+        self.log_once(HaEvent::HasLock { primary }, effects);
+        effects.store.push(StoreRequest::Open);
+        if !previous.node_id.is_empty() && previous.address != self.settings.address {
+            // During the recovery, the waiting brokers would redirect their clients to the previous holder.
+            effects.store.push(StoreRequest::Sign(Signature {
+                legacy: match previous.legacy {
+                    FailoverIntent::Leaving => FailoverIntent::Open,
+                    legacy => legacy,
+                },
+                address: self.settings.address.clone(),
+                ..previous
+            }));
+        }
+        Some(AfterLockEvent::Recover)
+    }
+
+    /// Applies the list of waiting brokers: to the format level, the topology and the failback.
+    fn apply_waiting(
+        &mut self,
+        stage: &Stage,
+        engine: &mut Engine,
+        storage: &mut Storage,
+        effects: &mut Effects,
+    ) -> Option<AfterLockEvent> {
+        storage.allow_level(self.allowed_level());
+        let is_serving = matches!(stage, Stage::Serving);
+        if is_serving {
+            self.announce(storage.level(), effects);
+        }
+        let successor = self.successors().next();
+        engine.set_backup_state(successor.map_or(Backup::Absent, |_| Backup::Waiting));
+        let has_returned = successor.is_some_and(|it| it.is_primary);
+        if !is_serving || !has_returned || !self.settings.standby.allow_failback {
+            return None;
+        }
+        self.is_failing_back = true;
+        self.log_once(HaEvent::PrimaryReturns, effects);
+        Some(AfterLockEvent::Stop)
+    }
+
     /// Writes this broker's signature and publishes the topology, as it begins to serve.
-    pub fn sign(&mut self, identity: &NodeState, effects: &mut Effects) {
+    pub fn sign(&mut self, identity: &NodeState, level: Level, effects: &mut Effects) {
         assert_eq!(
             self.held, None,
             "§5: only the holder of the store's lock serves"
@@ -248,13 +365,13 @@ impl Store {
         effects
             .store
             .push(StoreRequest::Sign(self.signature.clone()));
-        self.publish_topology(identity.epoch, true, effects);
+        self.announce(level, effects);
         if !self.settings.primary {
             effects.turnings.push(HaEvent::BackupServes);
         }
     }
 
-    /// Before a stop with failover: redirects the clients to the peer, but only after the peer has learnt that the lock
+    /// Before a stop with failover: redirects the clients to the successor, but only after it has learnt that the lock
     /// is about to be free, or it would send them back. Returns whether the stop has to wait for that.
     pub fn redirect_to_peer(&mut self, effects: &mut Effects) -> bool {
         if !self.is_failing_back && !self.settings.failover_on_shutdown {
@@ -263,7 +380,9 @@ impl Store {
         if self.is_leaving {
             // Newer than this broker's updates, and older than its successor's.
             let epoch = self.signature.epoch + 1;
-            self.publish_topology(epoch, false, effects);
+            // If no other broker waits, the clients keep this address, so that they find it after a full stop.
+            let backup = self.successor_address(1).or(self.settings.address.clone());
+            self.publish_topology(epoch, false, (self.successor_address(0), backup), effects);
             return false;
         }
         self.signature.legacy = FailoverIntent::Leaving;

@@ -46,8 +46,14 @@ pub enum StoreEvent {
     Signed(FailoverIntent),
     /// The lock was lost although this process did not release it, for this reason.
     Lost(String),
-    /// The highest format level that the waiting peer has stated; `None` if it is absent, or states none.
-    OtherLevel(Option<Level>),
+    /// The brokers that wait for the lock, in the order in which they take over: at most the primary and two backups. It
+    /// replaces [`StoreEvent::Other`], and comes before [`StoreEvent::Locked`] and after each change.
+    #[doc(hidden)]
+    Waiting(Vec<WaitingBroker>),
+    /// Another backup holds the backup lock, so this one does not request the store's. With the time at which a process
+    /// held that, if one did, and the signature.
+    #[doc(hidden)]
+    BackupLockHeld(Option<Instant>, Signature),
 }
 
 /// The status of the other broker of a shared store, as its lock shows it.
@@ -57,6 +63,25 @@ pub struct PeerStatus {
     pub address: Option<Arc<str>>,
     /// It runs, and waits for the lock.
     pub waits: bool,
+}
+
+/// A running broker that waits for the lock of a shared store.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct WaitingBroker {
+    /// Its address for clients, if it has one.
+    pub address: Option<Arc<str>>,
+    /// It is configured as the primary.
+    pub is_primary: bool,
+    /// The highest format level that it supports. A broker of level 2 or below states none.
+    pub level: Option<Level>,
+}
+
+impl WaitingBroker {
+    /// Whether it can open a store of this format level.
+    pub(crate) fn reads(&self, level: Level) -> bool {
+        level <= self.level.unwrap_or(Level::REPAIR)
+    }
 }
 
 /// A request to the host about the lock of a shared store, carried out in order.

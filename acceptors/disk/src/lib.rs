@@ -32,6 +32,7 @@ pub mod parking;
 mod pending_deletion;
 pub mod read_ahead;
 mod read_at;
+mod role_lock;
 mod shared;
 #[doc(hidden)]
 pub mod space;

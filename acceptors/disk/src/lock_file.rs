@@ -146,9 +146,13 @@ impl LockFile {
     #[doc(hidden)]
     pub fn exclusive_holder(path: &Path) -> Option<String> {
         let file = File::open(path).ok()?;
-        let mut lock = whole_file(libc::F_RDLCK);
-        fcntl(&file, FcntlArg::F_OFD_GETLK(&mut lock)).ok()?;
-        (libc::c_int::from(lock.l_type) != libc::F_UNLCK).then(|| locked_by(&file, path))
+        has_exclusive_lock(&file).then(|| locked_by(&file, path))
+    }
+
+    /// Whether a process holds [`LockFile::lock_journal`]. Unlike [`LockFile::is_locked`], this test takes no lock, so it
+    /// cannot make a broker miss its attempt.
+    pub(super) fn is_journal_locked(directory: &Path) -> bool {
+        File::open(directory.join(Self::NAME)).is_ok_and(|file| has_exclusive_lock(&file))
     }
 
     /// The state byte and the node id in the `server.lock` at `path`, if Artemis has written them.
@@ -193,8 +197,16 @@ impl LockFile {
     /// # Errors
     /// It cannot be written.
     pub fn write(&self, content: &[u8]) -> io::Result<()> {
+        self.write_unsynced(content)?;
+        self.sync()
+    }
+
+    pub(super) fn write_unsynced(&self, content: &[u8]) -> io::Result<()> {
         self.file.write_all_at(content, 0)?;
-        self.file.set_len(content.len() as u64)?;
+        self.file.set_len(content.len() as u64)
+    }
+
+    pub(super) fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }
 }
@@ -226,6 +238,13 @@ fn open(path: &Path) -> io::Result<File> {
 /// Takes an OFD lock of this kind on the whole file, without waiting.
 fn lock_records(file: &File, kind: libc::c_int) -> nix::Result<()> {
     fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(kind))).map(drop)
+}
+
+/// Whether another open file holds an exclusive record lock on this one.
+fn has_exclusive_lock(file: &File) -> bool {
+    let mut lock = whole_file(libc::F_RDLCK);
+    fcntl(file, FcntlArg::F_OFD_GETLK(&mut lock)).is_ok()
+        && libc::c_int::from(lock.l_type) != libc::F_UNLCK
 }
 
 fn whole_file(kind: libc::c_int) -> libc::flock {

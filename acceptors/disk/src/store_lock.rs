@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The lock of a store that two brokers share.
+//! The lock of a store that a primary and its backups share.
 //!
-//! The active broker locks `server.lock` and writes its [`Signature`] into it. Each broker also locks `primary.lock` or
-//! `backup.lock` while it runs, and writes its address there. So the active broker sees when the other one has started, and
-//! a stale file cannot pretend that. In the same way `primary-level.lock` or `backup-level.lock` holds the highest format
-//! level that the broker supports; a broker of level 2 or below has no such file.
+//! The active broker locks `server.lock` and writes its [`Signature`] into it. Only the primary and one backup request that
+//! lock: each of them holds the lock of its role, by which the active broker also sees who waits.
 //!
 //! In an imported store `server.lock` keeps Artemis's node id. It is still locked, but the signature is in `hind-store.lock`.
 
@@ -15,8 +13,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_engine::storage::Level;
-use hind_ha::shared_store::{FailoverIntent, PeerStatus, Signature, StoreEvent};
+use hind_ha::shared_store::{FailoverIntent, Signature, StoreEvent, WaitingBroker};
 use hind_logging::catalogue::disks;
 use hind_logging::quota::Quota;
 use hind_model::time::Instant;
@@ -24,10 +21,11 @@ use hind_system::clock::Clock;
 use parking_lot::{Condvar, Mutex};
 
 use super::lock_file::{LockFile, revalidate};
+use super::role_lock::{NOWHERE, Role, RoleLock, address};
 
 /// How often a passive broker tries the lock.
 const RETRY_PERIOD: Duration = Duration::from_millis(50);
-/// How often the holder verifies the lock, and checks for the other broker.
+/// How often the holder verifies the lock, and checks which brokers wait.
 const CHECK_PERIOD: Duration = Duration::from_millis(250);
 /// How long a broker does not try a lock that it has released.
 const RELEASE_PAUSE: Duration = Duration::from_millis(500);
@@ -50,10 +48,8 @@ pub struct StoreLock {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The lock of this broker's role.
-    role: Option<LockFile>,
-    /// The lock of the file with this broker's format level.
-    level: Option<LockFile>,
+    /// The lock of this broker's role. An active backup has none.
+    role: Option<RoleLock>,
     /// The lock of the store.
     store: Option<LockFile>,
     /// Beside it in an imported store: the lock of `server.lock`.
@@ -115,15 +111,14 @@ impl StoreLock {
         thread::Builder::new()
             .name("hind-store".to_owned())
             .spawn(move || {
-                let (mut last, mut last_level) = (None, None);
+                let mut last = None;
                 while let Some((event, pause)) = lock.poll(clock.monotonic()) {
-                    let is_active = matches!(event, Some(StoreEvent::Other(_)));
-                    let level = is_active.then(|| lock.other_level()).flatten();
-                    if std::mem::replace(&mut last_level, level) != level {
-                        notify(StoreEvent::OtherLevel(level));
+                    if matches!(event, Some(StoreEvent::Locked(..))) {
+                        // The node's first topology names the next backup.
+                        notify(StoreEvent::Waiting(lock.waiting()));
                     }
-                    // Every event is passed on, except an unchanged state of the other broker.
-                    let is_new = !is_active || event != last;
+                    // Every event is passed on, except an unchanged list of waiting brokers.
+                    let is_new = !matches!(event, Some(StoreEvent::Waiting(_))) || event != last;
                     if let Some(event) = event.filter(|_| is_new) {
                         last = Some(event.clone());
                         notify(event);
@@ -159,27 +154,20 @@ impl StoreLock {
     }
 
     fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
-        if state.role.is_none() {
-            // Of two brokers with the same role, the second waits as if the store were locked.
-            let role = LockFile::lock_at(&self.role_path(self.primary))
-                .and_then(|role| role.write(self.own_line().as_bytes()).map(|()| role));
-            state.role = role
-                .inspect_err(|error| self.warn_if_unavailable(error))
-                .ok();
-        }
         let signature = || {
-            let text = read(&self.store_path);
+            let text = fs::read_to_string(&self.store_path);
             text.map(|text| parse(&text)).unwrap_or_default()
         };
-        if state.role.is_none() {
-            return Some(StoreEvent::Held(now, signature()));
-        }
-        if state.level.is_none() {
-            // Until this succeeds, the other broker keeps the store at its level.
-            let line = format!("{}\n", Level::HIGHEST);
-            let file = LockFile::lock_at(&self.level_path(self.primary)).ok();
-            state.level = file.filter(|file| file.write(line.as_bytes()).is_ok());
-        }
+        let other = match self.advance_role(state) {
+            Some(Role::Primary) => Role::Backup,
+            Some(Role::Backup) => Role::Primary,
+            // Of two primaries, the second waits as if the store were locked.
+            None if self.primary => return Some(StoreEvent::Held(now, signature())),
+            None | Some(Role::NextBackup) => {
+                let held = LockFile::is_journal_locked(&self.directory).then_some(now);
+                return Some(StoreEvent::BackupLockHeld(held, signature()));
+            }
+        };
         match self.lock_store() {
             Ok((lock, server)) => {
                 // If it cannot be read, the lock is released and tried again.
@@ -191,7 +179,7 @@ impl StoreLock {
                 // Artemis leaves a binary node id in the file.
                 let signature = str::from_utf8(content).map(parse).unwrap_or_default();
                 (state.store, state._server) = (Some(lock), server);
-                Some(StoreEvent::Locked(signature, self.other()))
+                Some(StoreEvent::Locked(signature, other.status(&self.directory)))
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 Some(StoreEvent::Held(now, signature()))
@@ -200,6 +188,29 @@ impl StoreLock {
             Err(error) => {
                 self.warn_if_unavailable(&error);
                 None
+            }
+        }
+    }
+
+    /// Takes the roles that are free on this broker's way to the store's lock, and returns the one that it has then.
+    fn advance_role(&self, state: &mut State) -> Option<Role> {
+        if let Some(lock) = &mut state.role {
+            lock.state_level(&self.directory);
+        }
+        loop {
+            let held = state.role.as_ref().map(|lock| lock.role);
+            let wanted = match held {
+                None if self.primary => Role::Primary,
+                None => Role::NextBackup,
+                Some(Role::NextBackup) => Role::Backup,
+                Some(Role::Primary | Role::Backup) => return held,
+            };
+            match RoleLock::take(wanted, &self.directory, self.address.as_deref()) {
+                Ok(lock) => state.role = Some(lock),
+                Err(error) => {
+                    self.warn_if_unavailable(&error);
+                    return held;
+                }
             }
         }
     }
@@ -225,12 +236,12 @@ impl StoreLock {
         }
     }
 
-    /// Checks that the lock is still held, and whether the other broker has come.
+    /// Checks that the lock is still held, and which brokers wait.
     fn check_held(&self) -> StoreEvent {
         // A failure shows in `verify`, with its cause.
         let _ = revalidate(&self.store_path);
         match self.verify() {
-            Ok(()) => StoreEvent::Other(self.other()),
+            Ok(()) => StoreEvent::Waiting(self.waiting()),
             Err(loss) => {
                 self.state.lock().kept = false;
                 StoreEvent::Lost(loss)
@@ -267,10 +278,13 @@ impl StoreLock {
         self.state.lock().loss.get_or_insert_with(text).clone()
     }
 
-    /// The node keeps the lock that it was offered.
+    /// The node keeps the lock that it was offered. A backup thereby frees the backup lock for the next one.
     pub fn keep(&self) {
         let mut state = self.state.lock();
         state.kept = state.store.is_some();
+        if state.kept && !self.primary {
+            state.role = None;
+        }
     }
 
     /// Releases a lock that the node has declined.
@@ -304,56 +318,19 @@ impl StoreLock {
         self.ended.notify_all();
     }
 
-    fn role_path(&self, primary: bool) -> PathBuf {
-        let name = if primary {
-            "primary.lock"
-        } else {
-            "backup.lock"
-        };
-        self.directory.join(name)
+    /// The other brokers that have a role, in the order in which they take over.
+    fn waiting(&self) -> Vec<WaitingBroker> {
+        let own = self.state.lock().role.as_ref().map(|lock| lock.role);
+        // Read in the direction in which a backup moves up, so that it is seen at least once meanwhile.
+        let roles = [Role::NextBackup, Role::Backup, Role::Primary].into_iter();
+        let others = roles.filter(|role| Some(*role) != own);
+        let mut waiting: Vec<_> = others
+            .filter_map(|role| role.holder(&self.directory))
+            .collect();
+        waiting.reverse();
+        waiting.dedup();
+        waiting
     }
-
-    fn level_path(&self, primary: bool) -> PathBuf {
-        self.directory.join(match primary {
-            true => "primary-level.lock",
-            false => "backup-level.lock",
-        })
-    }
-
-    /// The highest format level of the other broker, if it is running and has written one.
-    fn other_level(&self) -> Option<Level> {
-        let path = self.level_path(!self.primary);
-        let text = LockFile::is_locked(&path)
-            .ok()?
-            .then(|| read(&path))?
-            .ok()?;
-        text.strip_suffix('\n')?.parse().ok().map(Level)
-    }
-
-    fn own_line(&self) -> String {
-        format!("{}\n", self.address.as_deref().unwrap_or(NOWHERE))
-    }
-
-    /// Whether the other broker is running, and the address that it has written.
-    fn other(&self) -> PeerStatus {
-        let path = self.role_path(!self.primary);
-        let text = read(&path).unwrap_or_default();
-        PeerStatus {
-            address: text.strip_suffix('\n').and_then(address),
-            waits: LockFile::is_locked(&path).unwrap_or(false),
-        }
-    }
-}
-
-/// Stands for an address that is not known.
-const NOWHERE: &str = "-";
-
-fn read(path: &Path) -> io::Result<String> {
-    fs::read_to_string(path)
-}
-
-fn address(word: &str) -> Option<Arc<str>> {
-    (!word.is_empty() && word != NOWHERE).then(|| word.into())
 }
 
 fn line(signature: &Signature) -> String {
@@ -372,7 +349,7 @@ fn line(signature: &Signature) -> String {
 
 /// Parses a signature. An incomplete one, left by a broker that died while writing it, counts as an open store.
 fn parse(text: &str) -> Signature {
-    let words = text.strip_suffix('\n').map(|line| line.split(' '));
+    let words = text.split_once('\n').map(|(line, _)| line.split(' '));
     let words: Vec<&str> = words.into_iter().flatten().collect();
     let [legacy, node_id, epoch, place] = words[..] else {
         let legacy = if text.is_empty() {
@@ -402,7 +379,7 @@ fn parse(text: &str) -> Signature {
 #[doc(hidden)]
 pub fn is_signed_by(directory: &Path, node_id: &str) -> bool {
     let path = StoreLock::new(directory, false, None).store_path;
-    read(&path).is_ok_and(|text| *parse(&text).node_id == *node_id)
+    fs::read_to_string(path).is_ok_and(|text| *parse(&text).node_id == *node_id)
 }
 
 #[cfg(test)]

@@ -16,3 +16,4 @@ pub(crate) mod network_check_lines;
 pub mod pair_lines;
 pub mod quota;
 mod scale_down_lines;
+mod shared_store_lines;

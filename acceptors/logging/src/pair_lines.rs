@@ -7,7 +7,7 @@ use hind_ha::pair::HaEvent;
 
 use super::catalogue::pair;
 use super::line::Line;
-use super::{cluster_lines, integrity_lines, network_check_lines};
+use super::{cluster_lines, integrity_lines, network_check_lines, shared_store_lines};
 
 /// The lines for an event of a pair.
 pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
@@ -71,6 +71,7 @@ pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
             "No failover: the active server of this shared store was stopped without failover-on-shutdown. Start the \
              primary, or run `artemis activation force`.",
         ),
+        HaEvent::SharedStore(event) => shared_store_lines::line(event),
         HaEvent::BackupServes => pair::BACKUP_ACTIVE.line("Backup Server is now active"),
         HaEvent::PrimaryReturns => {
             pair::FAILING_BACK.line("primary server wants to restart, restarting server in backup")

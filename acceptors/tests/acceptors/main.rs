@@ -12,6 +12,7 @@ mod hand_over;
 mod monitor;
 mod passive_ports;
 mod released_api;
+mod store_lock;
 #[path = "../toy/mod.rs"]
 mod toy;
 mod turn;

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod integrity;
+mod shared_store;
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use hind_engine::storage::{Branch, Level, Position};
 
 pub use cluster::ClusterEvent;
 pub use integrity::Integrity;
+pub use shared_store::SharedStoreEvent;
 
 /// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -136,6 +138,9 @@ pub enum HaEvent {
     BackupServes,
     /// The primary waits for the shared store, so this backup fails back (AMQ221008).
     PrimaryReturns,
+    /// An event about the further brokers of a shared store.
+    #[doc(hidden)]
+    SharedStore(SharedStoreEvent),
     /// A broker was refused as the peer, for this reason.
     Refused(&'static str),
     /// An event about another node of the cluster.

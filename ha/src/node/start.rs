@@ -55,12 +55,12 @@ impl Node {
             event,
             &self.activation,
             &mut self.engine,
+            &mut self.storage,
             effects,
         ) {
             Some(AfterLockEvent::Recover) => self.read_state(effects),
             Some(AfterLockEvent::Stop) => self.stop_alone(now, effects),
             Some(AfterLockEvent::Fail(why)) => self.fail_storage(now, why, effects),
-            Some(AfterLockEvent::AllowLevel(level)) => self.storage.allow_level(level),
             None => {}
         }
     }
@@ -159,7 +159,7 @@ impl Node {
         self.engine
             .start(durable, &mut effects.turn(now, &mut self.storage));
         if let Some(store) = &mut self.store {
-            store.sign(identity, effects);
+            store.sign(identity, self.storage.level(), effects);
         }
         self.announce_standalone(branch.epoch, effects);
         let (storage, engine) = (&mut self.storage, &mut self.engine);

@@ -247,7 +247,7 @@ impl Acceptor {
         let mut active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
         if topology.active.is_some() {
             // The peer may have another backup than this broker.
-            active.backup.clone_from(&topology.backup);
+            active.backup.clone_from(&self.context.turn.pair_address);
         }
         let own = active.backup.as_deref();
         let offset = self.relays.port_offset(self.options.port, own);

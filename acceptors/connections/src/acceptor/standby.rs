@@ -38,7 +38,9 @@ impl Acceptor {
         while !*serves.borrow_and_update() {
             let elsewhere = self.context.turn.served_elsewhere();
             let topology = self.context.turn.topology().unwrap_or_default();
-            if elsewhere.is_some_and(|asked| asked > arrived) && !topology.is_here {
+            // The holder of a new shared store has not written the node id before it serves.
+            let is_known = !topology.is_here && !topology.node_id.is_empty();
+            if elsewhere.is_some_and(|asked| asked > arrived) && is_known {
                 return ServedBy::Other(topology);
             }
             let hold = HOLD[usize::from(!self.context.turn.may_serve_soon())];

@@ -13,7 +13,7 @@ subject! {
     BACKUP_ANNOUNCED = AMQ221031, Info,
         meaning: "The passive broker is ready for a failover.";
     AWAITING_BACKUP_LOCK = AMQ221032, Info,
-        meaning: "The broker is becoming the backup of a shared store.";
+        meaning: "The broker is becoming the backup of a shared store, or waits until another backup frees that place.";
     BACKUP_LOCK_OBTAINED = AMQ221033, Info,
         meaning: "The broker is the backup of a shared store.";
     AWAITING_PRIMARY_LOCK = AMQ221034, Info,
@@ -56,7 +56,8 @@ subject! {
             returns.",
         action: "Make sure that the peer is not active. Start it when you can.";
     FORCE_IGNORED = HIND5004, Warn,
-        meaning: "`activation force` had no effect, because the broker is active or replicates an active broker.",
+        meaning: "`activation force` had no effect, because the broker is active, replicates an active broker, or waits \
+            behind another backup of a shared store.",
         action: "Check the state with `artemis activation list`.";
     DEACTIVATING = HIND5005, Warn,
         meaning: "The passive broker is unreachable and may have taken over, so this broker stops serving.",
@@ -73,6 +74,10 @@ subject! {
         meaning: "The active broker of a shared store was stopped without `failover-on-shutdown`, so the backup does not \
             take over.",
         action: "Start the primary, or run `artemis activation force`.";
+    WAITING_BROKER_TOO_OLD = HIND5025, Warn,
+        meaning: "A broker that waits for the shared store cannot read its [format level](../guides/upgrading.md#format-levels). \
+            It is not announced to clients, and an active backup does not fail back to it.",
+        action: "Upgrade that broker.";
     MERGE_INCOMPLETE = HIND5009, Warn,
         meaning: "The merge after a split brain left out messages that cannot be read. They stay in `oldreplica.N`.",
         action: "Check the disk, and see [Recovery](../guides/recovery.md#a-replicated-pair).";

@@ -4,10 +4,12 @@
 use hind_engine::storage::{Level, Manifest};
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
-use hind_ha::input::Input;
+use hind_ha::input::{Input, Operation};
 use hind_ha::integrity::Integrity;
 use hind_ha::pair::HaEvent;
-use hind_ha::shared_store::{PeerStatus, Signature, StoreEvent};
+use hind_ha::shared_store::{
+    FailoverIntent, PeerStatus, SharedStoreEvent, Signature, StoreEvent, WaitingBroker,
+};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::Outcome;
 
@@ -264,17 +266,84 @@ fn a_damaged_store_that_is_copied_from_its_peer_rises_again() {
 }
 
 #[test]
-fn a_shared_store_rises_only_while_a_waiting_broker_states_the_level() {
+fn a_shared_store_rises_only_while_every_waiting_broker_states_the_level() {
     let mut broker = Broker::come_up(shared_store::settings(true, false));
     let locked = StoreEvent::Locked(Signature::default(), PeerStatus::default());
     broker.input(Input::Store(locked));
     broker.add_connector("unknown");
-    broker.input(Input::Store(StoreEvent::OtherLevel(Some(Level(3)))));
-    broker.input(Input::Store(StoreEvent::OtherLevel(None)));
+    broker.input(waiting(&[(false, Some(3))]));
+    broker.input(waiting(&[]));
     broker.add_connector("gone");
+    broker.input(waiting(&[(false, Some(3)), (false, None)]));
+    broker.add_connector("older");
     broker.assert_level(2);
-    broker.input(Input::Store(StoreEvent::OtherLevel(Some(Level(3)))));
+    broker.input(waiting(&[(false, Some(3)), (false, Some(3))]));
     broker.add_connector("waiting");
     broker.assert_level(3);
-    assert_eq!(broker.connectors(), 3);
+    assert_eq!(broker.connectors(), 4);
+}
+
+/// Brokers wait for a shared store: whether each is the primary, and the level that it states. Its rank is its address.
+fn waiting(brokers: &[(bool, Option<u32>)]) -> Input {
+    let broker = |(rank, &(is_primary, level)): (usize, &(bool, Option<u32>))| WaitingBroker {
+        address: Some(rank.to_string().into()),
+        is_primary,
+        level: level.map(Level),
+    };
+    let brokers = brokers.iter().enumerate().map(broker);
+    Input::Store(StoreEvent::Waiting(brokers.collect()))
+}
+
+/// A backup that has taken over a shared store.
+fn active_backup(allow_failback: bool) -> Broker {
+    let mut settings = shared_store::settings(false, false);
+    let store = settings.store.as_mut().expect("a shared store");
+    store.standby.allow_failback = allow_failback;
+    let mut broker = Broker::come_up(settings);
+    let signature = Signature {
+        legacy: FailoverIntent::Open,
+        ..Signature::default()
+    };
+    let locked = StoreEvent::Locked(signature, PeerStatus::default());
+    broker.input(Input::Store(locked));
+    broker
+}
+
+#[test]
+fn a_shared_store_does_not_rise_while_its_primary_is_down() {
+    let mut broker = active_backup(false);
+    broker.input(waiting(&[(false, Some(3))]));
+    broker.add_connector("down");
+    broker.assert_level(2);
+    broker.input(waiting(&[(true, Some(3)), (false, Some(3))]));
+    broker.add_connector("back");
+    broker.assert_level(3);
+}
+
+#[test]
+fn a_broker_that_cannot_read_the_shared_store_is_neither_announced_nor_failed_back_to() {
+    let mut broker = active_backup(true);
+    // The failback that this begins waits for its signature, which the test never confirms.
+    broker.input(waiting(&[(true, Some(3))]));
+    broker.add_connector("rises");
+    broker.assert_level(3);
+    broker.crash_and_come_up();
+    broker.input(Input::Operator(Operation::Force));
+    let locked = StoreEvent::Locked(Signature::default(), PeerStatus::default());
+    broker.input(Input::Store(locked));
+    for (brokers, backup) in [
+        (&[(true, None)][..], None),
+        (&[(true, None), (false, Some(3))], Some("1")),
+    ] {
+        broker.input(waiting(brokers));
+        let published = broker.topology.as_ref().expect("it serves");
+        assert_eq!(published.backup.as_deref(), backup);
+    }
+    let too_old = HaEvent::SharedStore(SharedStoreEvent::TooOld {
+        address: Some("0".into()),
+        level: Level(3),
+    });
+    let logged = broker.ha_events.iter().filter(|it| **it == too_old);
+    assert_eq!(logged.count(), 1);
+    assert!(!broker.ha_events.contains(&HaEvent::PrimaryReturns));
 }

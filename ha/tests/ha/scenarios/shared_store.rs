@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two nodes with a shared store: failover, failback and the loss of the lock.
+//! Nodes with a shared store: failover, failback, further backups and the loss of the lock.
 
 use std::sync::Arc;
 
 use hind_engine::notice::Notice;
-use hind_engine::storage::request::Batch;
+use hind_engine::storage::Level;
+use hind_engine::storage::request::{Batch, Completion};
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
 use hind_ha::policy::Standby;
 use hind_ha::shared_store::{
-    FailoverIntent, PeerStatus, Signature, StoreEvent, StoreRequest, StoreSettings,
+    FailoverIntent, PeerStatus, SharedStoreEvent, Signature, StoreEvent, StoreRequest,
+    StoreSettings, WaitingBroker,
 };
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::id::ConnectionId;
@@ -22,14 +24,24 @@ use crate::scenarios::management::{Ask, request};
 
 const PRIMARY: usize = 0;
 const BACKUP: usize = 1;
+const SECOND: usize = 2;
+const THIRD: usize = 3;
+/// The address of each broker.
+const NAMES: [&str; 4] = ["primary", "backup", "second", "third"];
 
-/// The pair, and what the host of each of them sees at the lock.
-struct Pair {
-    brokers: [Broker; 2],
+/// The primary and its backups, and what the host of each of them sees at the locks.
+struct Set<const N: usize> {
+    brokers: [Broker; N],
     holder: Option<usize>,
     signature: Signature,
-    up: [bool; 2],
+    up: [bool; N],
+    /// The backups that wait. The first holds the backup lock.
+    queue: Vec<usize>,
+    /// The broker whose files are the store's.
+    last_active: usize,
 }
+
+type Pair = Set<2>;
 
 pub(crate) fn settings(primary: bool, failover_on_shutdown: bool) -> Settings {
     let name = if primary { "primary" } else { "backup" };
@@ -44,78 +56,118 @@ pub(crate) fn settings(primary: bool, failover_on_shutdown: bool) -> Settings {
     }
 }
 
-impl Pair {
-    /// Both have come up, and none has the lock.
+impl<const N: usize> Set<N> {
+    /// All have come up, and none has the lock.
     fn new(failover_on_shutdown: bool) -> Self {
+        Self::with(|store| store.failover_on_shutdown = failover_on_shutdown)
+    }
+
+    fn with(change: impl Fn(&mut StoreSettings)) -> Self {
+        let broker = |side: usize| {
+            let mut settings = settings(side == PRIMARY, false);
+            let store = settings.store.as_mut().expect("a shared store");
+            store.address = Some(NAMES[side].into());
+            change(store);
+            Broker::come_up(settings)
+        };
         Self {
-            brokers: [true, false]
-                .map(|primary| Broker::come_up(settings(primary, failover_on_shutdown))),
+            brokers: std::array::from_fn(broker),
             holder: None,
             signature: Signature::default(),
-            up: [true; 2],
+            up: [true; N],
+            queue: (BACKUP..N).collect(),
+            last_active: PRIMARY,
         }
     }
 
-    /// The primary serves, and the backup knows.
+    /// The primary serves, and the backups know.
     fn serving(failover_on_shutdown: bool) -> Self {
-        let mut pair = Self::new(failover_on_shutdown);
-        pair.look(PRIMARY);
-        pair.look(BACKUP);
-        assert!(pair.brokers[PRIMARY].node.activation().serves());
-        pair
+        let mut set = Self::new(failover_on_shutdown);
+        (0..N).for_each(|side| set.look(side));
+        assert!(set.brokers[PRIMARY].node.activation().serves());
+        set
     }
 
-    fn other(&self, side: usize) -> PeerStatus {
-        let name = if side == PRIMARY { "backup" } else { "primary" };
-        PeerStatus {
-            address: Some(Arc::from(name)),
-            waits: self.up[1 - side] && self.holder != Some(1 - side),
-        }
+    fn waiting(&self, side: usize) -> Vec<WaitingBroker> {
+        let primary = self.up[PRIMARY].then_some(&PRIMARY).into_iter();
+        let all = primary.chain(self.queue.iter().take(2));
+        let broker = |it: &usize| WaitingBroker {
+            address: Some(NAMES[*it].into()),
+            is_primary: *it == PRIMARY,
+            level: Some(Level::HIGHEST),
+        };
+        all.filter(|it| **it != side).map(broker).collect()
     }
 
-    /// One side looks at the lock, as its host does all the time.
+    /// One side looks at the locks, as its host does all the time.
     fn look(&mut self, side: usize) {
-        let other = self.other(side);
-        let event = match self.holder {
-            Some(holder) if holder == side => StoreEvent::Other(other),
-            Some(_) => {
-                let now = self.brokers[side].now.monotonic;
-                StoreEvent::Held(now, self.signature.clone())
+        let (now, signature) = (self.brokers[side].now.monotonic, self.signature.clone());
+        let waiting = self.waiting(side);
+        let events = match self.holder {
+            Some(holder) if holder == side => vec![StoreEvent::Waiting(waiting)],
+            holder if side != PRIMARY && self.queue[0] != side => {
+                vec![StoreEvent::BackupLockHeld(holder.map(|_| now), signature)]
             }
+            Some(_) => vec![StoreEvent::Held(now, signature)],
             None => {
                 self.holder = Some(side);
                 self.read_disk(side);
-                StoreEvent::Locked(self.signature.clone(), other)
+                let other = waiting.iter().find(|it| it.is_primary || side == PRIMARY);
+                let other = PeerStatus {
+                    address: other.and_then(|it| it.address.clone()),
+                    waits: other.is_some(),
+                };
+                let locked = StoreEvent::Locked(signature, other);
+                vec![StoreEvent::Waiting(waiting), locked]
             }
         };
-        self.brokers[side].input(Input::Store(event));
+        for event in events {
+            self.brokers[side].input(Input::Store(event));
+        }
         self.carry_out(side);
     }
 
-    /// There is one disk: whoever has the lock sees what the other one has left.
-    fn read_disk(&mut self, side: usize) {
-        let [primary, backup] = &mut self.brokers;
-        let (from, to) = match side {
-            PRIMARY => (backup, primary),
-            _ => (primary, backup),
-        };
-        if from.state.is_some() {
-            to.files.clone_from(&from.files);
-            to.state.clone_from(&from.state);
+    /// Every running broker looks at the locks until nothing changes, the last backup first.
+    fn settle(&mut self) {
+        for side in (0..3).flat_map(|_| (0..N).rev()) {
+            if self.up[side] {
+                self.look(side);
+            }
         }
     }
 
+    /// There is one disk: whoever has the lock sees what the last active broker has left.
+    fn read_disk(&mut self, side: usize) {
+        let from = &self.brokers[self.last_active];
+        let (files, state) = (from.files.clone(), from.state.clone());
+        (self.brokers[side].files, self.brokers[side].state) = (files, state);
+    }
+
+    /// The active broker and the backup in the topology that this side has published.
+    fn announced(&self, side: usize) -> (Option<&str>, Option<&str>) {
+        let topology = self.brokers[side].topology.as_ref().expect("a topology");
+        (topology.active.as_deref(), topology.backup.as_deref())
+    }
+
+    fn has_logged(&self, side: usize, event: SharedStoreEvent) -> bool {
+        let events = &self.brokers[side].ha_events;
+        events.contains(&HaEvent::SharedStore(event))
+    }
+
     fn carry_out(&mut self, side: usize) {
-        for request in std::mem::take(&mut self.brokers[side].store) {
+        while !self.brokers[side].store.is_empty() {
+            let request = self.brokers[side].store.remove(0);
             assert_eq!(self.holder, Some(side), "{request:?} without the lock");
             match request {
-                StoreRequest::Open => {}
+                StoreRequest::Open => {
+                    self.last_active = side;
+                    self.queue.retain(|it| *it != side);
+                }
                 StoreRequest::LetGo => self.holder = None,
                 StoreRequest::Sign(signature) => {
                     self.signature = signature;
                     let signed = StoreEvent::Signed(self.signature.legacy);
                     self.brokers[side].input(Input::Store(signed));
-                    self.carry_out(side);
                 }
             }
         }
@@ -132,10 +184,12 @@ impl Pair {
     fn kill(&mut self, side: usize) {
         self.up[side] = false;
         self.holder = self.holder.filter(|holder| *holder != side);
+        self.queue.retain(|it| *it != side);
     }
 
     fn start(&mut self, side: usize) {
         self.up[side] = true;
+        self.queue.extend((side != PRIMARY).then_some(side));
         self.brokers[side].crash_and_come_up();
     }
 
@@ -155,8 +209,8 @@ impl Pair {
         late
     }
 
-    fn serves(&self) -> [bool; 2] {
-        [PRIMARY, BACKUP].map(|side| self.up[side] && self.brokers[side].node.activation().serves())
+    fn serves(&self) -> [bool; N] {
+        std::array::from_fn(|side| self.up[side] && self.brokers[side].node.activation().serves())
     }
 }
 
@@ -198,8 +252,6 @@ fn a_late_tail_is_not_applied_and_is_set_aside_once() {
     for warnings in [1, 0] {
         pair.kill(BACKUP);
         pair.start(BACKUP);
-        // The test's disk is the backup's copy.
-        pair.brokers[PRIMARY].state = None;
         pair.look(BACKUP);
         let backup = &pair.brokers[BACKUP];
         assert_eq!(backup.queue_len("work"), Some(3));
@@ -296,6 +348,13 @@ fn a_primary_that_wants_the_lock_and_does_not_take_it_is_waited_for_only_a_momen
     pair.brokers[BACKUP].pass(4_000);
     pair.look(BACKUP);
     assert!(pair.serves()[BACKUP]);
+    pair.look(BACKUP);
+    assert_eq!(pair.announced(BACKUP), (Some("backup"), None));
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    pair.start(PRIMARY);
+    pair.settle();
+    assert_eq!(pair.serves(), [true, false], "a restart ends the hang");
 }
 
 #[test]
@@ -388,4 +447,153 @@ fn a_forced_failover_lets_the_waiting_broker_take_over_despite_the_configuration
     assert_eq!(pair.up, [false, true]);
     pair.look(BACKUP);
     assert_eq!(pair.serves(), [false, true]);
+}
+
+#[test]
+fn only_the_holder_of_the_backup_lock_is_announced_and_the_others_redirect() {
+    let set = Set::<4>::serving(false);
+    assert_eq!(set.announced(PRIMARY), (Some("primary"), Some("backup")));
+    assert_eq!(set.announced(BACKUP), (Some("primary"), Some("backup")));
+    for side in [SECOND, THIRD] {
+        assert_eq!(set.announced(side), (Some("primary"), None));
+        let further = &set.brokers[side];
+        let awaits = HaEvent::SharedStore(SharedStoreEvent::AwaitsBackupLock);
+        assert_eq!(further.ha_events, [awaits]);
+        assert!(further.node.served_elsewhere().is_some());
+    }
+}
+
+#[test]
+fn backups_take_over_in_turn_and_each_names_the_next_in_its_first_topology() {
+    let mut set = Set::<4>::serving(false);
+    for (side, next) in [
+        (BACKUP, Some("second")),
+        (SECOND, Some("third")),
+        (THIRD, None),
+    ] {
+        set.brokers[side - 1].connect(1, "client");
+        send_all(&mut set.brokers[side - 1], "work", 1);
+        set.kill(side - 1);
+        set.look(side);
+        assert_eq!(set.announced(side), (Some(NAMES[side]), next));
+        set.settle();
+        assert_eq!(set.serves(), std::array::from_fn(|it| it == side));
+        assert_eq!(set.brokers[side].queue_len("work"), Some(side));
+    }
+}
+
+#[test]
+fn a_further_backup_is_announced_when_the_backup_stops_and_none_when_all_have() {
+    let mut set = Set::<3>::serving(false);
+    set.stop(BACKUP);
+    set.settle();
+    assert_eq!(set.announced(PRIMARY), (Some("primary"), Some("second")));
+    let last = set.brokers[SECOND].ha_events.last();
+    assert!(matches!(last, Some(HaEvent::AwaitsLock { .. })), "{last:?}");
+    set.kill(SECOND);
+    set.settle();
+    assert_eq!(set.announced(PRIMARY), (Some("primary"), None));
+}
+
+#[test]
+fn an_active_backup_announces_a_backup_that_starts_later_and_hands_over_to_it() {
+    let mut set = Set::<3>::serving(true);
+    set.kill(SECOND);
+    set.stop(PRIMARY);
+    set.settle();
+    assert_eq!(set.announced(BACKUP), (Some("backup"), None));
+    set.start(SECOND);
+    set.settle();
+    assert_eq!(set.serves(), [false, true, false], "no failback");
+    assert_eq!(set.announced(BACKUP), (Some("backup"), Some("second")));
+    set.stop(BACKUP);
+    assert_eq!(set.announced(BACKUP).0, Some("second"));
+    set.settle();
+    assert_eq!(set.serves(), [false, false, true]);
+}
+
+#[test]
+fn after_a_failback_the_former_active_backup_waits_last_or_exits_without_restart_backup() {
+    for restart_backup in [true, false] {
+        let mut set = Set::<3>::with(|store| store.standby.restart_backup = restart_backup);
+        set.settle();
+        set.kill(PRIMARY);
+        set.settle();
+        set.start(PRIMARY);
+        set.settle();
+        assert_eq!(set.serves(), [true, false, false]);
+        assert_eq!(set.announced(PRIMARY), (Some("primary"), Some("second")));
+        assert_eq!(set.up[BACKUP], restart_backup);
+        let waits = set.has_logged(BACKUP, SharedStoreEvent::AwaitsBackupLock);
+        assert_eq!(waits, restart_backup);
+    }
+}
+
+#[test]
+fn without_failback_a_waiting_primary_is_announced_and_takes_over_before_the_backups() {
+    let mut set = Set::<3>::with(|store| store.standby.allow_failback = false);
+    set.settle();
+    set.kill(PRIMARY);
+    set.settle();
+    set.start(PRIMARY);
+    set.settle();
+    assert_eq!(set.serves(), [false, true, false]);
+    assert_eq!(set.announced(BACKUP), (Some("backup"), Some("primary")));
+    set.kill(BACKUP);
+    set.settle();
+    assert_eq!(set.serves(), [true, false, false]);
+}
+
+#[test]
+fn a_primary_that_returns_during_the_recovery_gets_its_failback() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.brokers[BACKUP].hold_state = true;
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false; 2]);
+    assert_eq!(pair.signature.address.as_deref(), Some("backup"));
+    pair.start(PRIMARY);
+    pair.look(BACKUP);
+    pair.brokers[BACKUP].input(Input::Disk(Completion::StateWritten));
+    pair.carry_out(BACKUP);
+    pair.look(PRIMARY);
+    assert_eq!(pair.serves(), [true, false]);
+}
+
+#[test]
+fn only_the_holder_of_the_backup_lock_can_be_forced() {
+    let mut set = Set::<3>::serving(false);
+    set.stop(PRIMARY);
+    set.settle();
+    assert!(set.brokers[SECOND].node.served_elsewhere().is_none());
+    set.brokers[SECOND].input(Input::Operator(Operation::Force));
+    assert!(set.has_logged(SECOND, SharedStoreEvent::NotForced));
+    set.kill(BACKUP);
+    set.settle();
+    assert_eq!(set.serves(), [false; 3]);
+    set.brokers[SECOND].input(Input::Operator(Operation::Force));
+    set.settle();
+    assert_eq!(set.serves(), [false, false, true]);
+}
+
+#[test]
+fn nothing_is_published_before_the_holder_has_written_the_node_id() {
+    let mut set = Set::<3>::new(false);
+    set.brokers[PRIMARY].hold_state = true;
+    (0..3).for_each(|side| set.look(side));
+    assert!(set.brokers.iter().all(|it| it.topology.is_none()));
+}
+
+#[test]
+fn a_host_that_reports_only_the_peer_still_gets_its_topology_and_failback() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    pair.brokers[BACKUP].input(Input::Store(StoreEvent::Other(PeerStatus {
+        address: Some("primary".into()),
+        waits: true,
+    })));
+    assert_eq!(pair.announced(BACKUP), (Some("backup"), Some("primary")));
+    let last = pair.brokers[BACKUP].ha_events.last();
+    assert_eq!(last, Some(&HaEvent::PrimaryReturns));
 }
