@@ -111,12 +111,13 @@ impl Broker {
             let (watch, context) = (Arc::clone(watch), Arc::clone(&context));
             tokio::spawn(poll_for_changes(watch, context, Arc::clone(&deferred)));
         }
+        let (stall, stalls) = mpsc::unbounded_channel();
         if let Some(analyzer) = &options.critical_analyzer {
             let monitored = Monitored {
                 turn: Arc::downgrade(&turn),
                 disks: Arc::downgrade(&disks),
                 serves: context.serves.subscribe(),
-                stop: stop.clone(),
+                stop: stall,
             };
             let started = analyzer::start(analyzer, monitored);
             started.map_err(failing("the critical analyzer cannot be started"))?;
@@ -127,10 +128,9 @@ impl Broker {
         let timer = Arc::clone(&turn);
         tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
         tokio::spawn(async move { timer.keep_time().await });
-        tokio::spawn(async move {
-            let ending = supervisor.run(&deferred, signals, stopping).await;
-            end_sender.send_replace(Some(ending));
-        });
+        let running = async move { supervisor.run(&deferred, signals, stopping).await };
+        let ending = analyzer::fail_after_stall(running, stalls, stop.clone(), Arc::clone(&turn));
+        tokio::spawn(async move { end_sender.send_replace(Some(ending.await)) });
         peers.start(&turn);
         turn.submit(Input::Start);
         if let Some(cluster) = &cluster {

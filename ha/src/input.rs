@@ -95,4 +95,7 @@ pub enum Operation {
     Stop,
     /// Become active although the peer may hold newer messages.
     Force,
+    /// Override `failover-on-shutdown` of a shared store until the node restarts.
+    #[doc(hidden)]
+    FailoverOnShutdown(bool),
 }

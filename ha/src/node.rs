@@ -14,6 +14,7 @@ mod status;
 use std::collections::VecDeque;
 
 use hind_engine::engine::{Engine, Turn};
+use hind_engine::management::facts::NodeRequest;
 use hind_engine::storage::{Position, Storage};
 use hind_engine::work;
 use hind_model::event::Event;
@@ -209,6 +210,9 @@ impl Node {
                 }
                 None => self.decide(now, effects, Pair::force),
             },
+            Input::Operator(Operation::FailoverOnShutdown(fails_over)) => {
+                self.run_request(NodeRequest::FailOverOnShutdown(fails_over), now, effects)
+            }
             Input::Store(event) => self.on_store_event(now, event, effects),
             Input::Peer(link, event) => self.peer(now, link, event, effects),
             Input::Arbiter(asked, answer) => {

@@ -11,9 +11,12 @@ use std::time::Duration;
 
 use hind_config::broker::core::{CriticalAnalyzer, CriticalAnalyzerPolicy};
 use hind_connections::runtime::turn::Turn;
+use hind_ha::input::{Input, Operation};
 use hind_logging::catalogue::server;
 use hind_startup::disks::Disks;
 use tokio::sync::{mpsc, watch};
+
+use super::Ending;
 
 #[doc(hidden)]
 pub use crate::compat::analyzer::*;
@@ -78,6 +81,29 @@ pub fn start(settings: &CriticalAnalyzer, monitored: Monitored) -> io::Result<()
     };
     let thread = thread::Builder::new().name("hind-analyzer".to_owned());
     thread.stack_size(128 * 1024).spawn(monitor).map(drop)
+}
+
+/// Runs a supervisor. If the analyzer asks for a stop meanwhile, passes that on to `stop`, and makes the ending a failure: a
+/// service manager then starts the broker again, and a shared store is not reserved for the primary.
+pub(crate) async fn fail_after_stall(
+    supervisor: impl Future<Output = Ending>,
+    mut stalls: mpsc::UnboundedReceiver<()>,
+    stop: mpsc::UnboundedSender<()>,
+    turn: Arc<Turn>,
+) -> Ending {
+    let mut supervisor = std::pin::pin!(supervisor);
+    tokio::select! {
+        biased;
+        Some(()) = stalls.recv() => {}
+        ending = &mut supervisor => return ending,
+    }
+    turn.submit(Input::Operator(Operation::FailoverOnShutdown(true)));
+    // The supervisor has the receiver until it ends.
+    let _ = stop.send(());
+    match supervisor.await {
+        Ending::Killed => Ending::Killed,
+        _ => Ending::Failed,
+    }
 }
 
 type Busy = [(&'static str, Option<Duration>); 2];

@@ -204,7 +204,7 @@ impl ToyNode {
             | Input::DiskSpace(_)
             | Input::Configuration(_)
             | Input::ClusteredConfiguration(_)
-            | Input::Operator(Operation::Force) => {}
+            | Input::Operator(Operation::Force | Operation::FailoverOnShutdown(_)) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");
                 assert!(facts.remote.is_some() && facts.local.is_some(), "{facts:?}");

@@ -23,7 +23,8 @@ subject! {
             exits with status 70, because the policy is `HALT` or an orderly stop did not complete.",
         action: "For the component `journal`, check the disk; for `node`, report a bug. Start the broker again.";
     STOPPING_UNRESPONSIVE = AMQ224080, Error,
-        meaning: "The critical analyzer found a stuck component, and stops the broker under the policy `SHUTDOWN`.",
+        meaning: "The critical analyzer found a stuck component, and stops the broker under the policy `SHUTDOWN`. The \
+            process exits with status 1, and a backup takes over.",
         action: "As for `AMQ224079`.";
     UNRESPONSIVE = AMQ224081, Error,
         meaning: "The critical analyzer found a stuck component. Under the policy `LOG` the broker keeps running.",
