@@ -19,6 +19,7 @@ use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::Outcome;
 
 use crate::scenarios::broker::*;
+use crate::scenarios::management::{Ask, request};
 use crate::scenarios::pairs::{Pair, settings};
 
 const PRIMARY: usize = 0;
@@ -398,6 +399,70 @@ fn what_a_restored_primary_lacks_is_merged_from_its_backup() {
         fill(&mut pair.brokers[PRIMARY], 20, 50);
         pair.restart(BACKUP);
         heals(&mut pair, 0..50);
+    }
+}
+
+/// Adds and removes messages until compaction has released the first segment. Returns the last copy from before that.
+fn copy_before_compaction(broker: &mut Broker) -> Copy {
+    broker.connect(1, "a");
+    for _ in 0..1_000 {
+        let (copy, end) = (Copy::of(broker), broker.node.storage().appended());
+        let mut garbage = message("garbage", &"x".repeat(200));
+        garbage.durable = true;
+        broker.send(1, garbage, Some(Anycast));
+        let purge = request("queue.garbage", &Ask::Operation("removeAllMessages", ""));
+        broker.send(1, purge, None);
+        let oldest = broker.node.storage().oldest();
+        if oldest.0 > 1 {
+            assert!(oldest <= end, "the copy overlaps the compacted journal");
+            return copy;
+        }
+    }
+    panic!("the journal is not compacted");
+}
+
+/// Links the brokers, and drops the link when the backup has got so many parts of the journal. `false`: there are fewer.
+fn interrupt_copy(pair: &mut Pair, mut parts: usize) -> bool {
+    pair.brokers[BACKUP].crash_and_come_up();
+    pair.revive(BACKUP);
+    while let Some(side) = (0..2).find(|side| !pair.brokers[*side].peers.is_empty()) {
+        let request = pair.brokers[side].peers.remove(0);
+        parts -= usize::from(matches!(request, PeerRequest::Say(_, Message::Records(_))));
+        pair.carry(side, request);
+        if parts == 0 {
+            pair.forget_link();
+            return true;
+        }
+    }
+    false
+}
+
+#[test]
+fn d9_an_interrupted_first_copy_never_serves_and_is_not_continued_from_a_restored_primary() {
+    for parts in 1.. {
+        let mut pair = pair();
+        pair.kill(BACKUP);
+        pair.pass(2_000);
+        Copy::default().restore(&mut pair.brokers[BACKUP]);
+        fill(&mut pair.brokers[PRIMARY], 0, 30);
+        let copy = copy_before_compaction(&mut pair.brokers[PRIMARY]);
+        if !interrupt_copy(&mut pair, parts) {
+            assert!(parts > 2, "the journal has several parts");
+            break;
+        }
+        pair.kill(PRIMARY);
+        pair.start_alone(BACKUP);
+        pair.pass(10_000);
+        assert!(!pair.brokers[BACKUP].node.activation().serves());
+        copy.restore(&mut pair.brokers[PRIMARY]);
+        pair.start_alone(PRIMARY);
+        pair.restart(BACKUP);
+        heals(&mut pair, 0..30);
+        pair.pass(500);
+        pair.kill(PRIMARY);
+        assert!(pair.brokers[BACKUP].node.activation().serves());
+        pair.start_alone(BACKUP);
+        assert_eq!(numbers(&pair.brokers[BACKUP]), Vec::from_iter(0..30));
     }
 }
 
