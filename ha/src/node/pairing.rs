@@ -38,6 +38,7 @@ impl Node {
         let pair = replication.pair_mut();
         pair.know_peer_synced(self.storage.peer_synced());
         pair.know_store_level(self.storage.level());
+        pair.know_oldest(self.storage.oldest());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,

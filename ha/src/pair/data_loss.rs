@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The rules for a broker that has lost data: it is damaged, empty, or restored from a backup. Its peer's copy then counts,
-//! whichever of them served last. `docs/internals/ha-protocol.md`, D3 to D8.
+//! whichever of them served last. `docs/internals/ha-protocol.md`, D3 to D9.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::order::{Order, View};
 use super::peer_rules::{is_replaced_by, last_peer};
 use super::{AfterWrite, HaEvent, Pair, Role, send};
 use crate::event::Integrity;
-use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, NodeState, VoterSet};
 use crate::peer::{Hello, LinkId, Message, PeerRole};
 
 /// What is known of this broker's damaged journal. To its peer and the arbiter, the broker appears empty.
@@ -25,9 +25,12 @@ pub(super) struct Damage {
 /// Orders the two copies of a pair of which neither is known to hold everything.
 fn copy_rank(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Option<(u64, Position)> {
     // A broker that was never in sync may be half-way through its first copy, which is no consistent state.
-    let was_in_sync = history.iter().any(|entry| entry.in_sync.contains(&broker));
     let last = history.iter().rfind(|entry| entry.first <= end)?;
-    was_in_sync.then_some((last.branch.epoch, end))
+    was_in_sync(broker, history).then_some((last.branch.epoch, end))
+}
+
+fn was_in_sync(broker: BrokerId, history: &[HistoryEntry]) -> bool {
+    history.iter().any(|entry| entry.in_sync.contains(&broker))
 }
 
 /// R6: whether both brokers may be `OUT` because a third one serves, and not because data was lost.
@@ -39,6 +42,17 @@ fn may_have_successor(other: &Hello, is_arbitrated: bool, view: &View<'_>) -> bo
     let has_cleared = other.history.is_empty()
         && other.epoch >= view.state.epoch.saturating_add(is_arbitrated.into());
     is_spare || has_cleared || is_replaced_by(other, view)
+}
+
+/// D9: whether an unfinished first copy that begins at `oldest` must not be continued. A copy of a compacted journal is
+/// complete only with the records that compaction had moved behind its start. An active broker in another epoch may have
+/// been restored to a time before that, and would never send them.
+pub(super) fn must_copy_again(oldest: Position, state: &NodeState, active: &Hello) -> bool {
+    let last = |history: &[HistoryEntry]| history.last().map(|entry| entry.branch);
+    oldest > Position(1)
+        && !state.is_new()
+        && !was_in_sync(state.broker_id, &state.history)
+        && last(&state.history) != last(&active.history)
 }
 
 fn log(event: Integrity, view: &mut View<'_>) {
@@ -54,6 +68,11 @@ impl Pair {
     /// How far the peer has reported its own journal to be synced.
     pub fn know_peer_synced(&mut self, peer_synced: PeerSynced) {
         self.peer_synced = peer_synced;
+    }
+
+    /// Sets the first position in the journal.
+    pub(crate) fn know_oldest(&mut self, oldest: Position) {
+        self.oldest = oldest;
     }
 
     /// D7: the journal of a replica is damaged. It gives up its right to take over, and copies the active broker's.

@@ -137,6 +137,8 @@ pub struct Pair {
     reported_level: Level,
     /// The level of this broker's store.
     store_level: Level,
+    /// The first position in the journal.
+    oldest: Position,
     /// This broker offers failover by network check.
     offers_check: bool,
     check: Option<Check>,
@@ -176,6 +178,7 @@ impl Pair {
             stopping: false,
             reported_level: Level::HIGHEST,
             store_level: Level::FIRST,
+            oldest: Position(1),
             offers_check: false,
             check: None,
             owes_counted: false,

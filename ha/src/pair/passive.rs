@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
 
+use super::data_loss::must_copy_again;
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::event::Integrity;
@@ -87,6 +88,10 @@ impl Pair {
         };
         let end = self.damage.map_or(view.end, |damage| damage.end);
         let common = common_end((&view.state.history, end), (&active.history, active.end));
+        let continues = common > Position(0) && self.damage.is_none();
+        if continues && must_copy_again(self.oldest, view.state, active) {
+            return self.cut(Position(0), TailState::Parked, view);
+        }
         if common < end || self.damage.is_some() {
             self.resolve_tail((common, end), active, view);
             return;

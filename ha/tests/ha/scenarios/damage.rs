@@ -402,11 +402,13 @@ fn what_a_restored_primary_lacks_is_merged_from_its_backup() {
     }
 }
 
-/// Adds and removes messages until compaction has released the first segment. Returns the last copy from before that.
+/// Adds and removes messages until compaction has released the first segment. Returns the first copy from before that
+/// which overlaps the compacted journal.
 fn copy_before_compaction(broker: &mut Broker) -> Copy {
     broker.connect(1, "a");
+    let mut copies = Vec::new();
     for _ in 0..1_000 {
-        let (copy, end) = (Copy::of(broker), broker.node.storage().appended());
+        copies.push((broker.node.storage().appended(), Copy::of(broker)));
         let mut garbage = message("garbage", &"x".repeat(200));
         garbage.durable = true;
         broker.send(1, garbage, Some(Anycast));
@@ -414,8 +416,8 @@ fn copy_before_compaction(broker: &mut Broker) -> Copy {
         broker.send(1, purge, None);
         let oldest = broker.node.storage().oldest();
         if oldest.0 > 1 {
-            assert!(oldest <= end, "the copy overlaps the compacted journal");
-            return copy;
+            let overlapping = copies.into_iter().find(|(end, _)| oldest <= *end);
+            return overlapping.expect("a copy ends in a segment that stays").1;
         }
     }
     panic!("the journal is not compacted");
@@ -455,6 +457,12 @@ fn d9_an_interrupted_first_copy_never_serves_and_is_not_continued_from_a_restore
         pair.pass(10_000);
         assert!(!pair.brokers[BACKUP].node.activation().serves());
         copy.restore(&mut pair.brokers[PRIMARY]);
+        // Another compaction would send the backup what it lacks.
+        pair.brokers[PRIMARY]
+            .settings
+            .base
+            .journal
+            .compact_min_files = 0;
         pair.start_alone(PRIMARY);
         pair.restart(BACKUP);
         heals(&mut pair, 0..30);
