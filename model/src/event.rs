@@ -65,6 +65,9 @@ pub enum Event {
     ScaledDown(Arc<str>),
     /// The scale-down groups of the nodes in the next [`Event::Topology`]. It is not sent until some node has a group.
     ScaleDownGroups(ScaleDownGroups),
+    /// The addresses of all other brokers of this node, running or not. Only a new AMQP connection is told.
+    #[doc(hidden)]
+    OtherBrokers(Arc<[Arc<str>]>),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }

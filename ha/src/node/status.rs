@@ -57,6 +57,13 @@ impl Node {
         replicated.or_else(|| self.settings.store.as_ref()?.address.as_ref())
     }
 
+    /// The addresses of the other brokers of this node that are linked to this one, or wait for its store.
+    #[doc(hidden)]
+    pub fn running_peers(&self) -> Vec<Arc<str>> {
+        let linked = self.replication.iter().flat_map(|it| it.pair().linked());
+        linked.cloned().collect()
+    }
+
     /// The scale-down groups of this node and the other members. They change only with the topology.
     pub fn scale_down_groups(&self) -> ScaleDownGroups {
         let mut groups = self.membership.groups().clone();

@@ -51,6 +51,12 @@ impl Pair {
         }
     }
 
+    /// The addresses of the accepted brokers that have a link to this one.
+    pub(crate) fn linked(&self) -> impl Iterator<Item = &Arc<str>> {
+        let hellos = self.links.values().filter_map(|peer| peer.hello.as_ref());
+        hellos.map(|hello| &hello.address)
+    }
+
     /// The topology for clients, if it has changed. There is no update while this broker may be about to serve.
     pub fn topology_update(&mut self, state: &NodeState) -> Option<Topology> {
         if state.is_new() {

@@ -48,6 +48,8 @@ pub struct Connection {
     pub(crate) state: State,
     /// Which broker is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
+    /// The other brokers of the node, until the open frame has named them.
+    pub(crate) other_brokers: Option<Arc<[Arc<str>]>>,
     pub(crate) idle: Option<IdleTimeout>,
     /// Whether the broker has sent its open frame.
     pub(crate) has_opened: bool,
@@ -90,6 +92,7 @@ impl Connection {
             seed,
             state: State::AwaitingHeader,
             topology: None,
+            other_brokers: None,
             idle: None,
             has_opened: false,
             unread: 0,
@@ -343,6 +346,7 @@ impl Connection {
                 self.answered(now, Request::of(ticket), Err(refusal), out);
             }
             Event::Topology(topology) => self.topology = Some(topology),
+            Event::OtherBrokers(addresses) => self.other_brokers = Some(addresses),
             Event::Stopping => match &self.state {
                 State::Closed | State::CloseSent { .. } => {}
                 State::Open(channels) if channels.remote_open.follows_redirects() => {

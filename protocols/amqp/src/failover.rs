@@ -1,12 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Tells clients where the active broker or its backup is [AMQP 2.8.16 redirect].
 
+use std::sync::Arc;
+
 use bytes::BytesMut;
-use hind_model::topology::host_and_port;
+use hind_model::topology::{Topology, host_and_port};
 
 use crate::codec::{Encoder, ErrorCondition, Items, Map, Symbol, Value};
 use crate::fault::condition;
 use crate::options::Options;
+
+/// The brokers of `failover-server-list`: the one that would serve next, then the `others` of the node.
+pub(crate) fn servers<'a>(topology: Option<&'a Topology>, others: &'a [Arc<str>]) -> Vec<&'a str> {
+    let next = topology.and_then(|topology| match topology.is_here {
+        true => topology.backup.as_ref(),
+        false => topology.failover_candidate(),
+    });
+    let further = others.iter().filter(|it| Some(*it) != next);
+    next.into_iter().chain(further).map(|it| &**it).collect()
+}
 
 /// Encodes a broker's address into `out`, as a redirect or `failover-server-list` has it. `None`: the address is
 /// invalid.

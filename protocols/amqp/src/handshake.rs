@@ -236,12 +236,13 @@ impl Connection {
         out: &mut Outbound,
     ) {
         self.has_opened = true;
-        let topology = self.topology.as_deref();
+        let others = self.other_brokers.take().unwrap_or_default();
+        let servers = failover::servers(self.topology.as_deref(), &others);
         let bytes = out.bytes.head();
         open::write(
             &self.options,
             &self.node_id,
-            topology,
+            &servers,
             remote_open,
             failed,
             bytes,

@@ -310,7 +310,8 @@ impl Connection {
             | Event::TakenOver
             | Event::Temporary(_)
             | Event::Concluded(_)
-            | Event::Outgoing(_) => {}
+            | Event::Outgoing(_)
+            | Event::OtherBrokers(_) => {}
             Event::ScaleDownGroups(groups) => self.scale_down_groups = Some(groups),
             Event::ScaledDown(target) => self.scaled_down_to = Some(target),
             Event::Topology(topology) => self.update_topology(topology, out),

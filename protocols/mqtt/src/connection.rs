@@ -298,6 +298,7 @@ impl Connection {
             | Event::Concluded(_)
             | Event::ScaledDown(_)
             | Event::ScaleDownGroups(_)
+            | Event::OtherBrokers(_)
             | Event::Outgoing(_) => {}
         }
     }

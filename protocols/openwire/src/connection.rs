@@ -398,7 +398,13 @@ impl Connection {
             }
             (Event::Blocked(block), _) => self.set_block(now, Some(block), out),
             (Event::Unblocked, _) => self.set_block(now, None, out),
-            (Event::Outgoing(_) | Event::ScaledDown(_) | Event::ScaleDownGroups(_), _) => {}
+            (
+                Event::Outgoing(_)
+                | Event::ScaledDown(_)
+                | Event::ScaleDownGroups(_)
+                | Event::OtherBrokers(_),
+                _,
+            ) => {}
             (Event::Temporary(changes), (_, mut cx)) => {
                 cx.advise(|it, commands| it.changed(&changes, commands));
             }

@@ -328,6 +328,7 @@ impl Connection {
             | Event::Concluded(_)
             | Event::ScaledDown(_)
             | Event::ScaleDownGroups(_)
+            | Event::OtherBrokers(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),

@@ -5,6 +5,7 @@ pub mod backlog;
 pub mod deferred;
 mod inbox;
 pub mod mailbox;
+mod other_brokers;
 pub mod peer_queue;
 mod queries;
 mod snapshot;

@@ -37,6 +37,7 @@ use super::backlog::Backlog;
 use super::deferred::DeferredQueue;
 use super::inbox::{Entry, Inbox};
 use super::mailbox::Mailbox;
+use super::other_brokers::OtherBrokers;
 use super::peer_queue::PeerQueue;
 use super::queries::{CloseOnDrop, Queries};
 use super::snapshot::Snapshot;
@@ -62,6 +63,11 @@ pub trait NodeInterface: Send {
     /// The scale-down groups of the nodes in the latest topology.
     fn scale_down_groups(&self) -> ScaleDownGroups {
         ScaleDownGroups::default()
+    }
+    /// The addresses of the other brokers of this node that are known to run.
+    #[doc(hidden)]
+    fn running_peers(&self) -> Vec<Arc<str>> {
+        Vec::new()
     }
     /// Bytes given to the disk and not yet stored.
     fn backlog(&self) -> u64;
@@ -102,6 +108,10 @@ impl NodeInterface for Node {
 
     fn scale_down_groups(&self) -> ScaleDownGroups {
         Node::scale_down_groups(self)
+    }
+
+    fn running_peers(&self) -> Vec<Arc<str>> {
+        Node::running_peers(self)
     }
 
     fn backlog(&self) -> u64 {
@@ -199,6 +209,7 @@ struct LockedNode {
     /// What the turn has taken from the inbox.
     inputs: Vec<Input>,
     woken: Vec<Waker>,
+    other_brokers: OtherBrokers,
 }
 
 impl fmt::Debug for Turn {
@@ -228,6 +239,7 @@ impl Turn {
                 mailboxes: FxHashMap::default(),
                 inputs: Vec::new(),
                 woken: Vec::new(),
+                other_brokers: OtherBrokers::default(),
             }),
             inbox: Mutex::new(Inbox::default()),
             clock,
@@ -425,6 +437,10 @@ impl Turn {
                     if self.topology.borrow().is_some() {
                         locked.woken.extend(mailbox.put(self.topology_events()));
                     }
+                    if let (Some(own), "AMQP") = (&self.pair_address, facts.protocol) {
+                        let event = locked.other_brokers.event(locked.node.running_peers(), own);
+                        locked.woken.extend(mailbox.put(event));
+                    }
                     locked.mailboxes.insert(id, mailbox);
                     locked.inputs.push(Input::Connected(id));
                     Input::Introduced(id, facts)
@@ -448,6 +464,7 @@ impl Turn {
             self.peers.push(&mut effects.peers);
         }
         if let Some(topology) = effects.topology.take() {
+            locked.other_brokers.remember(&topology);
             let groups = locked.node.scale_down_groups();
             let mut published = self.scale_down_groups.lock();
             if published.is_some() || !groups.is_empty() {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_model::topology::Topology;
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
 use crate::context::write_frame;
@@ -74,11 +73,11 @@ impl RemoteOpen {
     }
 }
 
-/// Appends the broker's open frame. `failed`: a close follows at once.
+/// Appends the broker's open frame. `servers` are for a failover. `failed`: a close follows at once.
 pub(crate) fn write(
     options: &Options,
     node_id: &str,
-    topology: Option<&Topology>,
+    servers: &[&str],
     client: Option<&RemoteOpen>,
     failed: bool,
     out: &mut BytesMut,
@@ -97,19 +96,19 @@ pub(crate) fn write(
     if failed {
         pair(FAILED, Value::Boolean(true));
     }
-    let mut servers = BytesMut::new();
-    let next = topology.and_then(|topology| match topology.is_here {
-        true => topology.backup.as_ref(),
-        false => topology.failover_candidate(),
-    });
-    let mut server_map = BytesMut::new();
-    if let Some(server) = next.and_then(|next| failover::server(next, options, &mut server_map)) {
-        Encoder::new(&mut servers).value(&Value::Map(server));
-        let list = Items {
-            count: 1,
-            encoded: &servers,
+    let (mut list, mut listed) = (BytesMut::new(), 0);
+    for address in servers {
+        if let Some(server) = failover::server(address, options, &mut BytesMut::new()) {
+            Encoder::new(&mut list).value(&Value::Map(server));
+            listed += 1;
+        }
+    }
+    if listed > 0 {
+        let items = Items {
+            count: listed,
+            encoded: &list,
         };
-        pair("failover-server-list", Value::List(list));
+        pair("failover-server-list", Value::List(items));
     }
     let fits = |length: usize| client.is_none_or(|client| length + 300 < client.frame_size_max);
     let has_properties = fits(properties.len() + node_id.len());

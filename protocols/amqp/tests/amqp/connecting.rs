@@ -473,6 +473,28 @@ fn amqp_2_8_16_a_broker_that_hands_over_redirects_its_clients() {
 }
 
 #[test]
+fn the_failover_list_names_the_backup_first_and_then_the_other_brokers_of_the_node() {
+    let mut driver = Driver::with(Options::default());
+    driver.notify(Event::Topology(Arc::new(Topology {
+        backup: Some("b:1".into()),
+        is_here: true,
+        ..Topology::default()
+    })));
+    driver.notify(Event::OtherBrokers(["c:1".into(), "b:1".into()].into()));
+    let mut driver = driver.authenticated();
+    driver.sends_frame(&follows_redirects());
+    driver.completes_all();
+    let [b, c] =
+        ["b", "c"].map(|it| format!("[hostname:{it},network-host:{it},port:1,scheme:amqp]"));
+    let opened = driver.only_frame();
+    let properties = opened.get("properties").unwrap_or_default();
+    assert!(
+        properties.contains(&format!("failover-server-list:[{b},{c}]")),
+        "{opened}"
+    );
+}
+
+#[test]
 fn amqp_2_8_16_failover_list_and_redirect_have_the_scheme_of_the_connector() {
     for (peer_has_tls, scheme) in [(false, "amqp"), (true, "amqps")] {
         let mut driver = Driver::with(Options {
