@@ -9,6 +9,7 @@ from pathlib import Path
 
 from clustering.members import MEMBER
 from support.broker import PASSWORD, USER, Broker, Standby, acceptor_parameters, changes, core_settings, free_offsets, wait_until
+from support.replicated_pair import REDIRECT
 from support.stomp_py import Client, over_stomp
 
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
@@ -35,10 +36,10 @@ def static(*others):
     return ["--static-cluster", ",".join(f"tcp://127.0.0.1:{61616 + offset}" for offset in others)]
 
 
-def start_pair(start_broker, configure=None):
+def start_pair(start_broker, configure=None, backup_flags=()):
     first, second = free_offsets(2)
     primary = start_broker(Broker, create_flags=["--replicated", *MEMBER[1:], *static(second)], offset=first, configure=configure)
-    flags = ["--replicated", "--backup", *MEMBER[1:], *static(first)]
+    flags = ["--replicated", "--backup", *backup_flags, *MEMBER[1:], *static(first)]
     backup = start_broker(Standby, create_flags=flags, offset=second, configure=configure)
     wait_for_log(backup, "AMQ221031")
     return primary, backup
@@ -109,7 +110,7 @@ def test_a_bridge_reaches_the_backup_of_its_target_with_the_masked_tls_parameter
 
 
 def test_a_node_that_knows_only_the_backup_of_a_pair_follows_the_pair_through_failover_and_failback(start_broker):
-    primary, backup = start_pair(start_broker)
+    primary, backup = start_pair(start_broker, backup_flags=REDIRECT)
     node = start_broker(create_flags=[*MEMBER, *static(backup.offset)])
 
     def linked(broker, times):
