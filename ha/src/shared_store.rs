@@ -161,6 +161,11 @@ impl Store {
         waiting.filter(move |it| !is_hung(it) && !self.too_old.contains(it))
     }
 
+    /// The addresses of the waiting brokers that can take over.
+    pub fn successor_addresses(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.successors().filter_map(|it| it.address.as_ref())
+    }
+
     fn successor_address(&self, rank: usize) -> Option<Arc<str>> {
         self.successors().nth(rank)?.address.clone()
     }

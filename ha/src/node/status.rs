@@ -61,7 +61,8 @@ impl Node {
     #[doc(hidden)]
     pub fn running_peers(&self) -> Vec<Arc<str>> {
         let linked = self.replication.iter().flat_map(|it| it.pair().linked());
-        linked.cloned().collect()
+        let waiting = self.store.iter().flat_map(|it| it.successor_addresses());
+        linked.chain(waiting).cloned().collect()
     }
 
     /// The scale-down groups of this node and the other members. They change only with the topology.
