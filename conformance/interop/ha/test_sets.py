@@ -8,7 +8,7 @@ test_scenarios.py. The STOMP program also sends to each broker alone, so that a 
 import pytest
 
 from ha.network import Network
-from ha.node import ACTIVE, PASSIVE, REPLICA_LOST, SYNCHRONIZED, create_set, store_flags
+from ha.node import ACTIVE, REPLICA_LOST, SYNCHRONIZED, create_set, store_flags
 from ha.run import BRIEF, Run
 from support.broker import wait_until
 
@@ -17,10 +17,12 @@ pytestmark = [pytest.mark.hind_only, pytest.mark.namespaces("net"), pytest.mark.
 NAMES = "abc"
 PROTOCOLS = ["core", "amqp-jms", "openwire", "stomp"]
 SECONDS = 60
+# A passive broker has started, or a backup or a primary waits for a shared store.
+WAITING = ["AMQ221109", "AMQ221032", "AMQ221034"]
 
 
 def case(store, while_passive, test):
-    return pytest.param(store, marks=[pytest.mark.while_passive(while_passive), pytest.mark.step(f"{store}, {test}", seconds=45)])
+    return pytest.param(store, marks=[pytest.mark.while_passive(while_passive), pytest.mark.step(f"{store}, {test}", seconds=25)])
 
 
 def without_failback(xml):
@@ -44,6 +46,10 @@ def active(run):
     return wait_until(only, SECONDS, "exactly one active broker", pause=0.05)
 
 
+def has_waited(node):
+    return any(map(node.says, WAITING))
+
+
 def protected(run):
     """Waits until another broker can take over from the active one, and returns the active one."""
     def has_backup():
@@ -52,14 +58,14 @@ def protected(run):
         if node.standing_by == SYNCHRONIZED:
             since = max(node.last(ACTIVE), node.last(REPLICA_LOST))
             return node.last(SYNCHRONIZED) > since and any(other.last(SYNCHRONIZED) > since for other in others) and node
-        return any(other.says(other.standing_by) for other in others) and node
+        return any(map(has_waited, others)) and node
     return wait_until(has_backup, SECONDS, "a backup that can take over", pause=0.05)
 
 
 def start(run, node):
     run.event(f"start of {node.name}")
     node.launch()
-    node.wait_for(PASSIVE, seconds=SECONDS)
+    wait_until(lambda: has_waited(node), SECONDS, f"the start of {node.name}", pause=0.05)
 
 
 def begin(run):
@@ -71,7 +77,7 @@ def begin(run):
 def kill_active(run):
     """Returns the killed broker when one other has taken over, and serves every client."""
     def activations():
-        return sum(len(node.moments(ACTIVE)) for node in run.nodes)
+        return sum(node.log_text().count("AMQ221007") for node in run.nodes)
 
     node = protected(run)
     before = activations()
@@ -90,12 +96,12 @@ def test_three_brokers_are_killed_in_turn_and_restarted(run, setting):
         begin(run)
         for _ in range(setting("rounds", 1)):
             killed = []
-            for _ in NAMES:
+            # On a shared store a waiting primary goes first, so it is killed between the backups too.
+            while len(set(killed)) < len(NAMES):
+                assert len(killed) < 2 * len(NAMES), f"a broker never takes over: {[node.name for node in killed]}"
                 killed.append(kill_active(run))
-                # The broker that has waited longest is next.
                 protected(run)
                 start(run, killed[-1])
-            assert {node.name for node in killed} == set(NAMES), f"killed: {[node.name for node in killed]}"
         protected(run)
         run.serves()
 
