@@ -143,7 +143,7 @@ impl Pair {
         }
         view.orders
             .push(Order::Tell(HaEvent::Merges { after: common }));
-        let tail = tail_after(common, &view.state.history, &active.history);
+        let tail = tail_after(common, view.state, active);
         view.orders.push(Order::Merge(tail));
     }
 
@@ -355,12 +355,28 @@ fn successor(state: &NodeState, common: Position, active: &Hello) -> BrokerId {
 
 /// Identifies the tail after the common position `after`. One of the two histories has an epoch that begins there, which
 /// gives the highest id that both brokers share.
-fn tail_after(after: Position, ours: &[HistoryEntry], theirs: &[HistoryEntry]) -> Tail {
-    let first = after.next();
-    let branch = ours.iter().rfind(|entry| entry.first <= first);
-    let mut begun = ours.iter().chain(theirs).filter(|it| it.first == first);
+fn tail_after(after: Position, state: &NodeState, active: &Hello) -> Tail {
+    let (first, ours) = (after.next(), &state.history);
+    let epochs = &ours[ours
+        .iter()
+        .rposition(|it| it.first <= first)
+        .unwrap_or(ours.len())..];
+    let mut members = epochs.iter().flat_map(|it| &it.in_sync);
+    // M4: a third broker may offer the same epochs with another continuation, and must not inherit this merge's progress.
+    // The epochs of one holder do not fork, so such a tail is named by the first epoch of its last holder.
+    let is_shared = members.any(|it| *it != state.broker_id && *it != active.broker);
+    let is_taken_over = |pair: &[HistoryEntry]| pair[0].in_sync.first() != pair[1].in_sync.first();
+    let taken_over = epochs
+        .windows(2)
+        .rposition(is_taken_over)
+        .filter(|_| is_shared);
+    let named = epochs.get(taken_over.map_or(0, |before| before + 1));
+    let mut begun = ours
+        .iter()
+        .chain(&active.history)
+        .filter(|it| it.first == first);
     Tail {
-        branch: branch.map(|entry| entry.branch).unwrap_or_default(),
+        branch: named.map(|entry| entry.branch).unwrap_or_default(),
         after,
         highest_id: begun.next().map_or(0, |entry| entry.highest_id),
     }
