@@ -336,10 +336,10 @@ impl Connection {
     }
 
     /// Whether the connection TTL applies. It does not while reading is paused, except that a client that has sent DISCONNECT
-    /// must keep reading a large MESSAGE.
+    /// must keep reading a large MESSAGE that has begun.
     fn enforces_ttl(&self) -> bool {
         let is_disconnecting = matches!(self.state, State::AwaitingLastReplies(_));
-        !protocol::Connection::paused(self) || (is_disconnecting && self.download.is_some())
+        !protocol::Connection::paused(self) || (is_disconnecting && self.is_mid_frame())
     }
 
     fn note_sent(&mut self, now: Now, before: usize, out: &Outbound) {

@@ -94,6 +94,11 @@ impl HeartBeat {
         self.promised > 0 && !self.mute && now - self.last_sent >= self.promised * MS * 7 / 10
     }
 
+    /// Whether the client has been silent for a good part of the shortest TTL, which applies without heart-beats too.
+    pub fn is_idle(&self, now: u64) -> bool {
+        now - self.last_sent >= CONNECTION_TTL_MIN * MS / 4
+    }
+
     /// Whether the broker may close the connection for its timeout.
     pub fn has_timed_out(&self, now: u64) -> bool {
         self.mute && now - self.last_sent >= CONNECTION_TTL_MIN * MS

@@ -53,14 +53,14 @@ impl World {
         let phase = self.phase;
         // With `min-in-sync` 2, receipts may wait for a replica for longer than the connection TTL.
         let must_beat =
-            self.layout.min_in_sync > 1 && self.clients[number].heart_beat.is_due(self.now);
+            self.layout.min_in_sync > 1 && self.clients[number].heart_beat.is_idle(self.now);
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
         let mut cx = self.cx();
         let bytes = match phase {
             Phase::Work => workload::step(&mut client, &mut cx),
             Phase::Listen => client.beat_if_due(&mut cx),
             Phase::Leave => workload::end(&mut client, &mut cx),
-            Phase::Drain if must_beat => client.beat_if_due(&mut cx),
+            Phase::Drain if must_beat => b"\n".to_vec(),
             Phase::Drain => workload::drain(&mut client, &mut cx),
         };
         if !bytes.is_empty() {

@@ -491,6 +491,20 @@ fn stomp_1_2_a_disconnect_is_answered_behind_the_large_message() {
 }
 
 #[test]
+fn after_a_disconnect_the_ttl_runs_only_while_the_client_has_a_large_message_to_read() {
+    for has_begun in [false, true] {
+        let mut driver = connected();
+        let consumer = driver.subscribed("destination:q\nid:s\n");
+        driver.deliver(consumer, large(7, 2000));
+        if has_begun {
+            window(&mut driver, 1, &octets(1000));
+        }
+        driver.types("DISCONNECT\nreceipt:bye\n\n^@");
+        assert_eq!(driver.machine.deadline().is_some(), has_begun);
+    }
+}
+
+#[test]
 fn a_message_for_a_subscription_that_is_closed_meanwhile_is_not_begun_but_one_that_has_begun_ends()
 {
     let mut driver = connected();
