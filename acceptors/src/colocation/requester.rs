@@ -168,7 +168,11 @@ impl Requester {
         let status = self.context.turn.snapshot.node();
         let topology = self.context.turn.topology().filter(|it| it.is_here)?;
         let pair = status.pair.filter(|_| status.phase == Phase::Active)?;
-        Some((topology, pair.replica))
+        let replica = match pair.replica {
+            Backup::AwaitedAbsent => Backup::Absent,
+            other => other,
+        };
+        Some((topology, replica))
     }
 
     /// `None` if this broker is not active.

@@ -280,6 +280,13 @@ def test_nodes_with_closed_ports_keep_their_hosts_over_a_full_stop(create, kind)
 
 
 @pytest.mark.step("restarts", seconds=40)
+def test_nodes_with_min_in_sync_2_ask_for_the_backups_that_they_wait_for(create):
+    setting = "<min-in-sync>2</min-in-sync>"
+    nodes = create("replication", [f"{REQUESTS}<primary>{setting}</primary><backup>{setting}</backup>"] * 2)
+    launch(*nodes)
+    wait_for_ring(nodes)
+
+
 def test_a_primary_that_has_lost_its_disk_gets_its_messages_back(create):
     primary, host = nodes = create("replication", [REQUESTS, ""])
     launch(*nodes)
