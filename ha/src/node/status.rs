@@ -57,10 +57,14 @@ impl Node {
         replicated.or_else(|| self.settings.store.as_ref()?.address.as_ref())
     }
 
-    /// The addresses of the other brokers of this node that are linked to this one, or wait for its store.
+    /// The addresses of the other brokers of this node that are linked to this one, were named by the last active one, or wait
+    /// for its store. This broker's own can be among them.
     #[doc(hidden)]
-    pub fn running_peers(&self) -> Vec<Arc<str>> {
-        let linked = self.replication.iter().flat_map(|it| it.pair().linked());
+    pub fn known_brokers(&self) -> Vec<Arc<str>> {
+        let linked = self
+            .replication
+            .iter()
+            .flat_map(|it| it.pair().known_brokers());
         let waiting = self.store.iter().flat_map(|it| it.successor_addresses());
         linked.chain(waiting).cloned().collect()
     }

@@ -26,6 +26,7 @@ mod handshake;
 mod heartbeat;
 mod invariants;
 mod isolation;
+mod known_brokers;
 mod lease;
 mod level;
 mod lifecycle;
@@ -61,6 +62,7 @@ pub use active::{Active, Progress};
 use arbitration::Arbitration;
 use data_loss::Damage;
 pub use hind_model::ha::PairSettings;
+use known_brokers::KnownBrokers;
 use link::Peer;
 use network_check::Check;
 #[doc(hidden)]
@@ -106,6 +108,7 @@ pub struct Pair {
     /// The wait as a spare has been logged.
     was_spare: bool,
     port: Port,
+    known: KnownBrokers,
     writing: Option<AfterWrite>,
     /// Messages that arrived during a write of `node.state`.
     held: VecDeque<(LinkId, Message)>,
@@ -167,6 +170,7 @@ impl Pair {
             reservation: None,
             was_spare: false,
             port: Port::default(),
+            known: KnownBrokers::default(),
             writing: None,
             held: VecDeque::new(),
             granted_until: Instant::default(),
@@ -314,6 +318,10 @@ impl Pair {
         self.run_due_transitions(view);
         self.refresh_hellos(view);
         self.report_spare(view);
+        if self.serves() {
+            self.known
+                .announce(&self.settings.address, &self.links, view);
+        }
         self.update_port(view);
         self.assert_invariants(view);
     }
@@ -432,6 +440,7 @@ impl Pair {
             Message::Consent { epoch } => self.on_consent(link, epoch, view),
             // The sender has yet to learn that it is a spare.
             _ if self.partner != Some(link) => {}
+            Message::Brokers(addresses) => self.known.learn(addresses),
             Message::Join { .. } if !self.reads_store(link) => self.refuse_join(link, view),
             Message::Join { from } => self.on_join(link, from, view),
             Message::JoinAt { first } => self.on_join_at(first, view),

@@ -71,6 +71,7 @@ impl Pair {
             "S3: only an idle broker joins"
         );
         self.cancel_force();
+        self.known.follow(&active.address);
         // Written with the next change, so that a broker that starts isolated can redirect its clients.
         view.state.peer = Some(Arc::clone(&active.address));
         // Epochs of different node ids are not comparable.

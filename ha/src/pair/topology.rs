@@ -51,10 +51,9 @@ impl Pair {
         }
     }
 
-    /// The addresses of the accepted brokers that have a link to this one.
-    pub(crate) fn linked(&self) -> impl Iterator<Item = &Arc<str>> {
-        let hellos = self.links.values().filter_map(|peer| peer.hello.as_ref());
-        hellos.map(|hello| &hello.address)
+    /// The addresses of the set's brokers, as far as they are known.
+    pub(crate) fn known_brokers(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.known.all(&self.links)
     }
 
     /// The topology for clients, if it has changed. There is no update while this broker may be about to serve.

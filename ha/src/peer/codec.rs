@@ -172,6 +172,7 @@ mod kind {
     pub const WAITS: u8 = 33;
     pub const HAS_TAIL: u8 = 34;
     pub const VACANCY: u8 = 35;
+    pub const BROKERS: u8 = 36;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -215,6 +216,11 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
         Message::Waits => frame.u8(kind::WAITS),
         Message::HasTail => frame.u8(kind::HAS_TAIL),
         Message::Vacancy => frame.u8(kind::VACANCY),
+        Message::Brokers(addresses) => {
+            frame.u8(kind::BROKERS);
+            frame.count(addresses.len());
+            addresses.iter().for_each(|it| frame.text(it));
+        }
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -321,6 +327,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
         kind::WAITS => Message::Waits,
         kind::HAS_TAIL => Message::HasTail,
         kind::VACANCY => Message::Vacancy,
+        kind::BROKERS => Message::Brokers(list(&mut from, 4, |from| from.shared_text())?),
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -473,6 +480,7 @@ mod tests {
             },
             Message::Leave,
             Message::Recognized,
+            Message::Brokers(vec!["a:1".into(), "b:2".into()]),
             Message::ClosesPort,
             Message::Spare,
             Message::Waits,
@@ -555,6 +563,9 @@ mod tests {
         all.iter().for_each(|it| encode(it, &mut bytes));
         let frames = [31, 32, 33, 34, 35].map(|kind| [1, 0, 0, 0, kind]);
         assert_eq!(bytes.concat(), frames.concat());
+        bytes.clear();
+        encode(&Message::Brokers(vec!["a:1".into()]), &mut bytes);
+        assert_eq!(bytes.concat(), b"\x0c\0\0\0\x24\x01\0\0\0\x03\0\0\0a:1");
     }
 
     #[test]

@@ -194,6 +194,9 @@ pub enum Message {
     /// The spare is to join on the next [`Hello`].
     #[doc(hidden)]
     Vacancy,
+    /// From [`Level::THIRD`] on: the addresses of the set's brokers that the active one knows, for clients' hints.
+    #[doc(hidden)]
+    Brokers(Vec<Arc<str>>),
     /// A heartbeat, which may request a lease.
     Beat {
         /// Repeated in the reply.

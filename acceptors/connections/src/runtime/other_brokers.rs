@@ -29,10 +29,10 @@ impl OtherBrokers {
         self.named.truncate(ADDRESSES_MAX);
     }
 
-    /// The event that names the `running` brokers and then the remembered ones, except `own`. `None` if there are none.
-    pub fn event(&self, running: Vec<Arc<str>>, own: &str) -> Option<Event> {
+    /// The event that names the `known` brokers and then the remembered ones, except `own`. `None` if there are none.
+    pub fn event(&self, known: Vec<Arc<str>>, own: &str) -> Option<Event> {
         let mut all: Vec<Arc<str>> = Vec::new();
-        for address in running.into_iter().chain(self.named.iter().cloned()) {
+        for address in known.into_iter().chain(self.named.iter().cloned()) {
             if *address != *own && !all.contains(&address) && all.len() < ADDRESSES_MAX {
                 all.push(address);
             }

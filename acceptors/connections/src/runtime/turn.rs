@@ -64,9 +64,9 @@ pub trait NodeInterface: Send {
     fn scale_down_groups(&self) -> ScaleDownGroups {
         ScaleDownGroups::default()
     }
-    /// The addresses of the other brokers of this node that are known to run.
+    /// The addresses of the other brokers of this node, as far as they are known.
     #[doc(hidden)]
-    fn running_peers(&self) -> Vec<Arc<str>> {
+    fn known_brokers(&self) -> Vec<Arc<str>> {
         Vec::new()
     }
     /// Bytes given to the disk and not yet stored.
@@ -110,8 +110,8 @@ impl NodeInterface for Node {
         Node::scale_down_groups(self)
     }
 
-    fn running_peers(&self) -> Vec<Arc<str>> {
-        Node::running_peers(self)
+    fn known_brokers(&self) -> Vec<Arc<str>> {
+        Node::known_brokers(self)
     }
 
     fn backlog(&self) -> u64 {
@@ -438,7 +438,7 @@ impl Turn {
                         locked.woken.extend(mailbox.put(self.topology_events()));
                     }
                     if let (Some(own), "AMQP") = (&self.pair_address, facts.protocol) {
-                        let event = locked.other_brokers.event(locked.node.running_peers(), own);
+                        let event = locked.other_brokers.event(locked.node.known_brokers(), own);
                         locked.woken.extend(mailbox.put(event));
                     }
                     locked.mailboxes.insert(id, mailbox);

@@ -403,6 +403,17 @@ fn a_spare_is_not_forced_beside_an_active_broker() {
 }
 
 #[test]
+fn a_replica_that_takes_over_knows_the_closed_spare_before_they_have_a_link() {
+    let mut set = Set::start(CLOSED);
+    set.kill(&[B]);
+    set.restart(B);
+    set.kill(&[A]);
+    assert_eq!(set.roles(), ["down", "active", "idle"]);
+    assert!(set.links.is_empty());
+    assert!(set.brokers[B].node.known_brokers().contains(&address(C)));
+}
+
+#[test]
 fn a_closed_port_is_no_proof_that_the_replica_is_dead() {
     let mut set = Set::start(CLOSED);
     assert_eq!([A, B, C].map(|it| set.listens(it)), [true, false, false]);
