@@ -65,7 +65,8 @@ impl Pair {
             return true;
         }
         let lacks_peer = match hello.role {
-            PeerRole::Idle => true,
+            // A spare of another group has found its own set.
+            PeerRole::Idle => hello.group == self.settings.group || hello.history.is_empty(),
             PeerRole::Active => !self.serves(),
             _ => false,
         };

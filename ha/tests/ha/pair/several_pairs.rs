@@ -136,7 +136,12 @@ fn the_refusal_of_another_pair_is_logged_only_when_no_peer_turns_up() {
         role: PeerRole::Replica,
         ..primary(8, 1)
     };
+    let other_spare = Hello {
+        role: PeerRole::Idle,
+        ..other_group.clone()
+    };
     let table = [
+        (None, &other_spare, [0; 4]),
         (None, &other_group, [0, 0, 1, 0]),
         (Some("broker0:61616"), &other_group, [0; 4]),
         (Some("broker7:61616"), &other_group, [1, 0, 0, 0]),
