@@ -30,6 +30,17 @@ pub(super) enum Port {
 }
 
 impl Port {
+    /// The state of a passive broker's port. `is_served`: it has a link to an active broker.
+    fn next(self, is_served: bool, now: Instant) -> Self {
+        match self {
+            _ if is_served => Self::Closed,
+            Self::Starting => Self::OpensAt(now.after(DELAY_AT_START)),
+            Self::Closed => Self::OpensAt(now.after(DELAY_AFTER_LOSS)),
+            Self::OpensAt(at) if at <= now => Self::Open,
+            unchanged => unchanged,
+        }
+    }
+
     pub fn deadline(self) -> Option<Instant> {
         match self {
             Self::OpensAt(at) => Some(at),
@@ -52,13 +63,9 @@ impl Pair {
             return;
         }
         let is_served = self.partner_hello().map(|it| it.role) == Some(PeerRole::Active);
-        let next = match self.port {
-            _ if self.must_listen(view) => Port::Open,
-            _ if is_served => Port::Closed,
-            Port::Starting => Port::OpensAt(view.now.after(DELAY_AT_START)),
-            Port::Closed => Port::OpensAt(view.now.after(DELAY_AFTER_LOSS)),
-            Port::OpensAt(at) if at <= view.now => Port::Open,
-            unchanged => unchanged,
+        let next = match self.must_listen(view) {
+            true => Port::Open,
+            false => self.port.next(is_served, view.now),
         };
         let was_open = std::mem::replace(&mut self.port, next) == Port::Open;
         if was_open != (next == Port::Open) {

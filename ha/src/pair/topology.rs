@@ -23,6 +23,32 @@ pub(super) struct ClientTopology {
 }
 
 impl ClientTopology {
+    /// The update with this content, unless it is the last one again.
+    fn update(
+        &mut self,
+        state: &NodeState,
+        active: Option<Arc<str>>,
+        backup: Option<Arc<str>>,
+        is_here: bool,
+    ) -> Option<Topology> {
+        let topology = Topology {
+            node_id: self.id_text(state.node_id),
+            event: 0,
+            active,
+            backup,
+            is_here,
+            ..Topology::default()
+        };
+        let last = self.last.as_ref();
+        if last.is_some_and(|(epoch, last)| (*epoch, last) == (state.epoch, &topology)) {
+            return None;
+        }
+        self.last = Some((state.epoch, topology.clone()));
+        self.changes = self.changes.saturating_add(1);
+        let event = Topology::event(state.epoch, is_here, self.changes);
+        Some(Topology { event, ..topology })
+    }
+
     fn id_text(&mut self, id: NodeId) -> Arc<str> {
         match &self.id {
             Some((known, text)) if *known == id => Arc::clone(text),
@@ -79,22 +105,7 @@ impl Pair {
             | Role::Claiming
             | Role::Ended => return None,
         };
-        let client_topology = &mut self.client_topology;
-        let topology = Topology {
-            node_id: client_topology.id_text(state.node_id),
-            event: 0,
-            active,
-            backup,
-            is_here: matches!(self.role, Role::Active(_) | Role::Frozen { .. }),
-            ..Topology::default()
-        };
-        let last = client_topology.last.as_ref();
-        if last.is_some_and(|(epoch, last)| (*epoch, last) == (state.epoch, &topology)) {
-            return None;
-        }
-        client_topology.last = Some((state.epoch, topology.clone()));
-        client_topology.changes = client_topology.changes.saturating_add(1);
-        let event = Topology::event(state.epoch, topology.is_here, client_topology.changes);
-        Some(Topology { event, ..topology })
+        let is_here = self.serves();
+        self.client_topology.update(state, active, backup, is_here)
     }
 }
