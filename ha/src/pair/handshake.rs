@@ -163,7 +163,7 @@ impl Pair {
     /// Tells the brokers other than the partner of a change of role, which the partner learns from the protocol itself.
     pub(super) fn refresh_hellos(&mut self, view: &mut View<'_>) {
         for link in self.other_links() {
-            if self.links[&link].told_role != self.peer_role() {
+            if self.links[&link].told_role != self.role.announced() {
                 self.send_hello(link, view);
             }
         }
@@ -175,15 +175,6 @@ impl Pair {
         send(link, Message::Hello(hello), view);
     }
 
-    fn peer_role(&self) -> PeerRole {
-        match self.role {
-            Role::Active(_) | Role::Frozen { .. } => PeerRole::Active,
-            Role::Replica { .. } | Role::Joining { .. } => PeerRole::Replica,
-            Role::Idle => PeerRole::Idle,
-            _ => PeerRole::Busy,
-        }
-    }
-
     fn hello(&self, view: &View<'_>) -> Hello {
         // A primary keeps its node id when it gives up its files. Only by that id do two backups recognise it.
         let keeps_node = self.settings.primary && !view.state.is_new() && view.state.epoch > 0;
@@ -193,7 +184,7 @@ impl Pair {
             group: self.settings.group.clone(),
             primary: self.settings.primary,
             isolation: self.settings.isolation,
-            role: self.peer_role(),
+            role: self.role.announced(),
             epoch: view.state.epoch,
             mark: view.state.mark,
             history: view.state.history.clone(),

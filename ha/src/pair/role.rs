@@ -4,7 +4,8 @@
 use hind_engine::storage::Position;
 use hind_model::time::Instant;
 
-use super::Active;
+use super::{Active, Progress};
+use crate::peer::PeerRole;
 
 /// The role of a broker of a pair. Each variant names what the broker waits for.
 #[derive(Debug)]
@@ -50,6 +51,26 @@ pub enum Role {
     HandedOver(AfterHandOver),
     /// Has stopped for good.
     Ended,
+}
+
+impl Role {
+    /// The role as a `Hello` states it.
+    pub(super) fn announced(&self) -> PeerRole {
+        match self {
+            Self::Active(_) | Self::Frozen { .. } => PeerRole::Active,
+            Self::Replica { .. } | Self::Joining { .. } => PeerRole::Replica,
+            Self::Idle => PeerRole::Idle,
+            _ => PeerRole::Busy,
+        }
+    }
+
+    /// The step of the count-in of this broker's replica.
+    pub(super) fn progress(&self) -> Progress {
+        match self {
+            Self::Active(active) | Self::Frozen { active, .. } => active.progress,
+            _ => Progress::None,
+        }
+    }
 }
 
 /// What the broker does after a hand-over.

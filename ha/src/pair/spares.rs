@@ -93,7 +93,7 @@ impl Pair {
 
     fn priority(&self, link: LinkId) -> Priority {
         let (peer, hello) = (&self.links[&link], self.hello_at(link));
-        let is_replica = self.partner == Some(link) && self.progress() != Progress::None;
+        let is_replica = self.partner == Some(link) && self.role.progress() != Progress::None;
         let is_occupied = matches!(hello.role, PeerRole::Active | PeerRole::Replica);
         if !self.reads_store(link) || is_occupied && !is_replica {
             Priority::Unable
@@ -177,13 +177,6 @@ impl Pair {
         if let Some(hello) = lost.hello.as_ref().filter(|_| was_replica) {
             let until = now.after(self.options.replacement_delay);
             self.reservation = Some(Reservation::new(hello, until));
-        }
-    }
-
-    fn progress(&self) -> Progress {
-        match &self.role {
-            Role::Active(active) | Role::Frozen { active, .. } => active.progress,
-            _ => Progress::None,
         }
     }
 }

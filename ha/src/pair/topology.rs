@@ -64,16 +64,12 @@ impl ClientTopology {
 impl Pair {
     /// The state of the backup, as management reports it on the active broker.
     pub fn backup(&self) -> Backup {
-        match &self.role {
-            Role::Active(active) | Role::Frozen { active, .. } => match active.progress {
-                Progress::None => Backup::Absent,
-                Progress::Following
-                | Progress::Gated { .. }
-                | Progress::Counting
-                | Progress::Told => Backup::Copying,
-                Progress::In => Backup::InSync,
-            },
-            _ => Backup::Absent,
+        match self.role.progress() {
+            Progress::None => Backup::Absent,
+            Progress::Following | Progress::Gated { .. } | Progress::Counting | Progress::Told => {
+                Backup::Copying
+            }
+            Progress::In => Backup::InSync,
         }
     }
 
