@@ -180,15 +180,18 @@ fn serves(machine: &Machine) -> bool {
 }
 
 impl Brokers<'_> {
-    /// The broker that answers at an address. As in the real host, a passive one names the active broker only while it
-    /// has a link to it.
+    /// The broker that answers at an address. As in the real host, a passive one names the active broker only if that
+    /// answers a heartbeat on their link.
     fn at(&self, address: &str) -> Option<Broker> {
         let machine = self.machines.get(machine_at(address)?)?;
         let process = machine.process.as_ref();
         let process =
             process.filter(|it| it.redirects && it.is_listening() && machine.is_running())?;
         let topology = process.topology().cloned().unwrap_or_default();
-        let is_confirmed = !topology.is_here && process.node().served_elsewhere().is_some();
+        let named = topology.active.as_deref().and_then(machine_at);
+        let answers = named.is_some_and(|it| serves(self.machines[it]));
+        let is_confirmed =
+            !topology.is_here && answers && process.node().served_elsewhere().is_some();
         Some(Broker {
             incarnation: machine.incarnation,
             topology: match serves(machine) || is_confirmed {
