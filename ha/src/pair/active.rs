@@ -134,8 +134,10 @@ impl Pair {
         let Some(active) = self.active() else {
             return;
         };
+        // D5 takes a counted replica that lacks the start of the epoch for one that has lost records.
+        let epoch_start = view.state.current_epoch_mut().first.min(view.end);
         if let Progress::Gated { needs } = active.progress
-            && active.replicated >= needs
+            && active.replicated >= needs.max(epoch_start)
         {
             active.progress = Progress::Counting;
             view.state.mark = Mark::In;

@@ -11,7 +11,7 @@ use super::data_loss::must_copy_again;
 use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::event::Integrity;
-use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, Promise, TailState, common_end};
+use crate::identity::{BrokerId, Mark, NodeState, Promise, TailState, common_end};
 use crate::peer::{Hello, LinkId, Loss, Message, Rank};
 use crate::policy::MergePolicy;
 
@@ -358,26 +358,18 @@ fn successor(state: &NodeState, common: Position, active: &Hello) -> BrokerId {
 /// gives the highest id that both brokers share.
 fn tail_after(after: Position, state: &NodeState, active: &Hello) -> Tail {
     let (first, ours) = (after.next(), &state.history);
-    let epochs = &ours[ours
-        .iter()
-        .rposition(|it| it.first <= first)
-        .unwrap_or(ours.len())..];
-    let mut members = epochs.iter().flat_map(|it| &it.in_sync);
-    // M4: a third broker may offer the same epochs with another continuation, and must not inherit this merge's progress.
-    // The epochs of one holder do not fork, so such a tail is named by the first epoch of its last holder.
-    let is_shared = members.any(|it| *it != state.broker_id && *it != active.broker);
-    let is_taken_over = |pair: &[HistoryEntry]| pair[0].in_sync.first() != pair[1].in_sync.first();
-    let taken_over = epochs
-        .windows(2)
-        .rposition(is_taken_over)
-        .filter(|_| is_shared);
-    let named = epochs.get(taken_over.map_or(0, |before| before + 1));
+    let entry = ours.iter().rfind(|entry| entry.first <= first);
+    let mut branch = entry.map(|entry| entry.branch).unwrap_or_default();
+    // M4: several brokers can have copies of an epoch. Those differ, so none may inherit the progress of another's merge.
+    if !state.broker_id.has_entered(branch) {
+        branch.holder ^= state.broker_id.holder();
+    }
     let mut begun = ours
         .iter()
         .chain(&active.history)
         .filter(|it| it.first == first);
     Tail {
-        branch: named.map(|entry| entry.branch).unwrap_or_default(),
+        branch,
         after,
         highest_id: begun.next().map_or(0, |entry| entry.highest_id),
     }

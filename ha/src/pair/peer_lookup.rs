@@ -11,7 +11,7 @@ use super::order::{Order, View};
 use super::{HaEvent, Pair, Role, send};
 use crate::event::Integrity;
 use crate::identity::{Mark, NodeId};
-use crate::peer::{Hello, LinkId, Message, PeerRequest};
+use crate::peer::{Hello, LinkId, Message, PeerRequest, PeerRole};
 
 /// How long a primary without a node id waits for a peer whose address does not refuse connections. A backup dials at
 /// least every 5 s.
@@ -68,6 +68,18 @@ impl Pair {
         // Among several brokers, an empty backup may be a spare and not the former peer.
         let is_answered = node.is_some() || hello.is_some() && self.settings.peer_address.is_some();
         if self.writing.is_some() || !is_answered && view.now < until {
+            return;
+        }
+        // A replica of this set follows an active broker, which has the node id and will dial too.
+        let mut hellos = self
+            .links
+            .values()
+            .filter_map(|it| it.hello.as_ref().filter(|_| it.has_recognized));
+        if node.is_none()
+            && self.needs_node_id(view)
+            && hellos.any(|it| it.role == PeerRole::Replica)
+        {
+            self.lookup_until = Some(view.now.after(SHORT_TIMEOUT));
             return;
         }
         self.lookup_until = None;
