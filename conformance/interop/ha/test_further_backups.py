@@ -118,8 +118,10 @@ def test_a_core_client_follows_two_failovers_whichever_broker_it_tries_first(cre
         start(c, WAITS)
     urls = ",".join(f"tcp://127.0.0.1:{it.port('core')}" for it in sorted(everyone, key=lambda it: it is not everyone[first]))
     policy = "org.apache.activemq.artemis.api.core.client.loadbalance.FirstElementConnectionLoadBalancingPolicy"
+    # A client that reconnects to a killed broker before the kernel has closed its listener waits for `callTimeout`.
+    options = "ha=true&retryInterval=100&reconnectAttempts=-1&callTimeout=5000"
     factory = java_class(artemis.parents[1] / "lib", "org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory")(
-        f"({urls})?ha=true&retryInterval=100&reconnectAttempts=-1&connectionLoadBalancingPolicyClassName={policy}")
+        f"({urls})?{options}&connectionLoadBalancingPolicyClassName={policy}")
     with closing(factory), closing(factory.createConnection(USER, PASSWORD)) as connection:
         session = connection.createSession(False, 1)
         producer = session.createProducer(session.createQueue("q"))
@@ -132,6 +134,9 @@ def test_a_core_client_follows_two_failovers_whichever_broker_it_tries_first(cre
                 return ports[0] == active.port("core") and (not backup or ports[1:] == [backup.port("core")])
             wait_until(is_known, SECONDS, "the client's connectors", pause=0.05)
 
+        if first == 0:
+            # The active broker notices a new backup a moment after that backup has logged its announcement.
+            await_route(a, b)
         producer.send(session.createTextMessage("a"))
         fail_over(a, b, kill)
         if first != 2:
