@@ -62,7 +62,7 @@ fn backups_move_up_in_the_announced_order() {
     c.leave();
     assert_eq!(addresses(&b), "d");
     d.leave();
-    assert_eq!(addresses(&b), "", "stale files name nobody");
+    assert_eq!(addresses(&b), "", "stale files name no broker");
 }
 
 #[test]

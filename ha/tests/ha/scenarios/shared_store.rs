@@ -136,7 +136,7 @@ impl<const N: usize> Set<N> {
         }
     }
 
-    /// There is one disk: whoever has the lock sees what the last active broker has left.
+    /// There is one disk: the lock holder sees what the last active broker has left.
     fn read_disk(&mut self, side: usize) {
         let from = &self.brokers[self.last_active];
         let (files, state) = (from.files.clone(), from.state.clone());
