@@ -118,8 +118,7 @@ def test_a_core_client_follows_two_failovers_whichever_broker_it_tries_first(cre
         start(c, WAITS)
     urls = ",".join(f"tcp://127.0.0.1:{it.port('core')}" for it in sorted(everyone, key=lambda it: it is not everyone[first]))
     policy = "org.apache.activemq.artemis.api.core.client.loadbalance.FirstElementConnectionLoadBalancingPolicy"
-    # A client that reconnects to a killed broker before the kernel has closed its listener waits for `callTimeout`.
-    options = "ha=true&retryInterval=100&reconnectAttempts=-1&callTimeout=5000"
+    options = "ha=true&retryInterval=100&reconnectAttempts=-1"
     factory = java_class(artemis.parents[1] / "lib", "org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory")(
         f"({urls})?{options}&connectionLoadBalancingPolicyClassName={policy}")
     with closing(factory), closing(factory.createConnection(USER, PASSWORD)) as connection:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An acceptor: accepts clients, detects their protocol, and starts their connections.
 
+mod close_order;
 #[doc(hidden)]
 pub mod descriptors;
 pub mod detect;
@@ -41,6 +42,7 @@ use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedCo
 use crate::login::LoginChecker;
 use crate::socket::Socket;
 use crate::socket::login_budget::Metered;
+use close_order::HighestDescriptor;
 use descriptors::ClientPermit;
 use detect::Detected;
 use proxy::Origin;
@@ -90,6 +92,7 @@ impl Acceptor {
     async fn accept(self: Arc<Self>, listener: TcpListener, closing: CancellationToken) {
         /// Without free file descriptors, trying again at once would only burn the processor.
         const RETRY_DELAY: Duration = Duration::from_millis(100);
+        let mut highest = HighestDescriptor::default();
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
@@ -97,7 +100,10 @@ impl Acceptor {
             };
             match accepted {
                 Ok((socket, peer)) => match ClientPermit::take() {
-                    Some(permit) => self.admit(socket, peer, permit),
+                    Some(permit) => {
+                        highest.keep_above(&listener, &socket);
+                        self.admit(socket, peer, permit);
+                    }
                     None => self.screen(socket, peer).await,
                 },
                 Err(error) if is_clients_fault(&error) => {}
@@ -113,6 +119,7 @@ impl Acceptor {
                 }
             }
         }
+        drop(highest);
         // Any error, `WouldBlock` included, means that no more connections can be accepted.
         let _ = self.drain_backlog(listener);
     }
