@@ -16,9 +16,10 @@ failure_excerpt() {
         ++shown <= 30 { print substr($0, 1, 240) }' "$2"
 }
 
-# failure_line NAME LOG: the step and the last line of its output, which for a Python suite is the exception.
+# failure_line NAME LOG: the step, the last line of its output, and the lines that name its failed tests, scenarios or seeds.
 failure_line() {
     printf 'failed step "%s": %s\n' "$1" "$(grep . "$2" | tail -n 1 | cut -c 1-240)"
+    awk '/^(FAILED|ERROR) |^java\.lang\.AssertionError|^seed [0-9]+ failed/ && ++shown <= 6 { print "    " substr($0, 1, 240) }' "$2"
 }
 
 # required NAME COMMAND…: runs one step and prints its output in one piece. The other steps go on after a failure.
