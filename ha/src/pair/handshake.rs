@@ -2,15 +2,11 @@
 //! The handshake of a link: the brokers exchange `Hello`, validate each other, and react to each other's role.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::order::{Order, View};
-use super::{HaEvent, Pair, Role, send};
+use super::{Pair, Role, send};
 use crate::identity::{BrokerId, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
-
-/// How long a broker may meet only brokers of other pairs before it logs their refusal. Its peer may start later than those.
-const STRANGER_GRACE: Duration = Duration::from_secs(30);
 
 impl Pair {
     /// The peer has introduced itself, or has changed its role.
@@ -19,8 +15,9 @@ impl Pair {
             return;
         }
         if let Err(why) = self.peer_rules(view).validate(self.level_of(link), &hello) {
-            if self.is_refusal_notable(link, &hello, view) && self.refused.insert(why) {
-                view.orders.push(Order::Tell(HaEvent::Refused(why)));
+            if self.partner.is_none_or(|partner| partner == link) {
+                let own = (&self.settings, self.serves());
+                self.refusals.report(why, &hello, own, view);
             }
             self.refuse_peer(link, view);
             return;
@@ -35,10 +32,11 @@ impl Pair {
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);
         }
-        self.strangers_since = None;
+        self.refusals.peer_accepted();
         let is_active = hello.role == PeerRole::Active;
         let peer = self.link_mut(link);
         peer.is_hello_stale = false;
+        peer.is_provisional = hello.primary && hello.node.is_none() && view.is_blank();
         if peer.hello.replace(hello).is_none() {
             self.recognize(link, self.hello_at(link), view);
         }
@@ -48,34 +46,6 @@ impl Pair {
         } else if !self.choose_partner(view) && self.partner == Some(link) {
             self.react_to_peer_role(view);
         }
-    }
-
-    /// Whether the refusal of this broker points to a wrong configuration. Most do not: in a cluster of several pairs, every
-    /// backup dials every other broker, again and again.
-    fn is_refusal_notable(&mut self, link: LinkId, hello: &Hello, view: &View<'_>) -> bool {
-        if self.partner.is_some_and(|partner| partner != link) {
-            return false;
-        }
-        let known = [&self.settings.peer_address, &view.state.peer];
-        let is_expected = known.iter().any(|it| it.as_ref() == Some(&hello.address))
-            || hello.broker == view.state.broker_id
-            || hello.node == Some(view.state.node_id) && !view.is_blank()
-            || hello.group == self.settings.group && !hello.group.is_empty();
-        if is_expected {
-            return true;
-        }
-        let lacks_peer = match hello.role {
-            // A spare of another group has found its own set.
-            PeerRole::Idle => hello.group == self.settings.group || hello.history.is_empty(),
-            PeerRole::Active => !self.serves(),
-            _ => false,
-        };
-        let knows_own_group = view.state.peer.is_some() && hello.group != self.settings.group;
-        if !lacks_peer || knows_own_group {
-            return false;
-        }
-        let since = *self.strangers_since.get_or_insert(view.now);
-        since.after(STRANGER_GRACE) <= view.now
     }
 
     pub(super) fn refuse_peer(&mut self, link: LinkId, view: &mut View<'_>) {

@@ -20,6 +20,8 @@ pub(super) struct Peer {
     /// A `Hello` that waits for `Recognized`, and whether that has come.
     pub unrecognized: Option<Hello>,
     pub has_recognized: bool,
+    /// It is a primary without a node id, and this broker accepted it while it had no data itself.
+    pub is_provisional: bool,
     /// The role in the last `Hello` that it was sent.
     pub told_role: PeerRole,
     /// Its `Hello` is older than records that came from it, or a new one is about to come.
@@ -45,6 +47,7 @@ impl Peer {
             offers_check: false,
             unrecognized: None,
             has_recognized: false,
+            is_provisional: false,
             told_role: PeerRole::Busy,
             is_hello_stale: false,
             closes_port: false,

@@ -41,6 +41,7 @@ mod peer_lookup;
 mod peer_rules;
 mod port;
 mod probe;
+mod refusal_log;
 mod role;
 mod spares;
 mod status;
@@ -50,7 +51,7 @@ mod voter_change;
 use std::collections::VecDeque;
 
 use hind_engine::storage::{Branch, Level, PeerSynced, Position};
-use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 
 pub use crate::event::{CheckEvent, HaEvent};
@@ -70,6 +71,7 @@ pub use options::PairOptions;
 pub use order::{Order, View};
 use port::Port;
 use probe::Probe;
+use refusal_log::RefusalLog;
 pub use role::{AfterHandOver, Role};
 use spares::{Admission, Reservation};
 use topology::ClientTopology;
@@ -90,6 +92,7 @@ enum AfterWrite {
     StepDown,
     ChangeVoterSet,
     OverrideVoterSet,
+    Nothing,
 }
 
 /// The state machine of one broker of a replicated pair.
@@ -128,10 +131,7 @@ pub struct Pair {
     probe: Option<Probe>,
     /// Under `available`: when this broker becomes active if it finds no peer.
     no_peer_until: Option<Instant>,
-    /// The reasons for which peers were refused. Each is logged once.
-    refused: OrderedSet<&'static str>,
-    /// When this broker, without a peer, first refused one that may belong to another pair.
-    strangers_since: Option<Instant>,
+    refusals: RefusalLog,
     /// An operator has asked for an orderly stop.
     stopping: bool,
     /// The topology last published to clients.
@@ -177,8 +177,7 @@ impl Pair {
             arbitration: Arbitration::default(),
             probe: None,
             no_peer_until: None,
-            refused: OrderedSet::new(),
-            strangers_since: None,
+            refusals: RefusalLog::default(),
             stopping: false,
             reported_level: Level::HIGHEST,
             store_level: Level::FIRST,
@@ -264,6 +263,7 @@ impl Pair {
 
     /// Handles an event on a link.
     pub fn peer(&mut self, link: LinkId, event: PeerEvent, view: &mut View<'_>) {
+        self.end_provisional_links(view);
         if matches!(event, PeerEvent::Said(_)) && !self.links.contains_key(&link) {
             // It was in flight when this broker closed the link.
             return;
@@ -292,6 +292,7 @@ impl Pair {
     /// Handles timeouts and sends heartbeats. Call it at [`Pair::deadline`].
     pub fn tick(&mut self, view: &mut View<'_>) {
         let now = view.now;
+        self.end_provisional_links(view);
         self.stop_if_lease_expired(view);
         let silent = self
             .links
@@ -328,6 +329,7 @@ impl Pair {
 
     fn run_due_transitions(&mut self, view: &mut View<'_>) {
         self.settle_check(view);
+        self.adopt_new_epoch(view);
         self.confirm_counted(view);
         self.end_lookup_if_due(view);
         self.change_voter_set_if_due(view);
@@ -364,6 +366,7 @@ impl Pair {
             AfterWrite::StepDown => self.restart(view),
             AfterWrite::ChangeVoterSet => self.on_voter_set_written(view),
             AfterWrite::OverrideVoterSet => self.on_override_written(view),
+            AfterWrite::Nothing => {}
         }
         while self.writing.is_none()
             && let Some((link, message)) = self.held.pop_front()

@@ -12,7 +12,7 @@ use super::order::{Order, View};
 use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::event::Integrity;
 use crate::identity::{BrokerId, Mark, NodeState, Promise, TailState, common_end};
-use crate::peer::{Hello, LinkId, Loss, Message, Rank};
+use crate::peer::{Hello, LinkId, Loss, Message, PeerRole, Rank};
 use crate::policy::MergePolicy;
 
 impl Pair {
@@ -131,7 +131,7 @@ impl Pair {
             return self.cut(common, tail, view);
         }
         // Without a history or a former peer, nothing shows that this data belongs to the active broker's node.
-        let is_unrelated = last.is_none() || common == Position(0) && self.lacks_origin(view);
+        let is_unrelated = last.is_none() || common == Position(0) && lacks_origin(view.state);
         if common < end && (is_unrelated || self.settings.merge == MergePolicy::Discard) {
             return self.cut(common, TailState::Cut, view);
         }
@@ -153,17 +153,6 @@ impl Pair {
         let link = self.partner.filter(|_| self.is_place_taken());
         link.inspect(|link| send(*link, Message::HasTail, view))
             .is_some()
-    }
-
-    /// Whether the history was rebuilt from the journal, because `node.state` was lost.
-    fn lacks_origin(&self, view: &View<'_>) -> bool {
-        let me = view.state.broker_id;
-        view.state.is_new()
-            && !view
-                .state
-                .history
-                .iter()
-                .any(|entry| entry.in_sync.contains(&me))
     }
 
     fn cut(&mut self, after: Position, tail: TailState, view: &mut View<'_>) {
@@ -220,6 +209,20 @@ impl Pair {
         } else {
             self.role = Role::Starting;
             view.orders.push(Order::Clear);
+        }
+    }
+
+    /// C8: stores an epoch that the active broker has entered since the join. Without it, the histories would seem to
+    /// diverge there after a takeover, and records that both brokers have would be merged.
+    pub(super) fn adopt_new_epoch(&mut self, view: &mut View<'_>) {
+        if !matches!(self.role, Role::Replica { counted: false }) || self.writing.is_some() {
+            return;
+        }
+        let active = self.paired_hello();
+        if active.role == PeerRole::Active && active.epoch > view.state.epoch {
+            view.state.epoch = active.epoch;
+            view.state.history.clone_from(&active.history);
+            self.write(AfterWrite::Nothing, view);
         }
     }
 
@@ -339,6 +342,12 @@ impl Pair {
         // A peer that reconnected before the loss was noticed still takes this broker for a replica.
         self.broadcast_hello(view);
     }
+}
+
+/// Whether the history was rebuilt from the journal, because `node.state` was lost.
+fn lacks_origin(state: &NodeState) -> bool {
+    let mut members = state.history.iter().flat_map(|entry| &entry.in_sync);
+    state.is_new() && !members.any(|it| *it == state.broker_id)
 }
 
 /// The broker that continued the log after `common`: the active one, or in a larger set a member of the tail's in-sync set

@@ -121,6 +121,21 @@ impl Pair {
         }
     }
 
+    /// D2: an empty backup accepts every new primary. Once it has data, it disconnects those of other nodes. They
+    /// would wait for its node, or adopt that node's id.
+    pub(super) fn end_provisional_links(&mut self, view: &mut View<'_>) {
+        while !view.is_blank()
+            && let Some((&link, peer)) = self.links.iter_mut().find(|(_, it)| it.is_provisional)
+        {
+            peer.is_provisional = false;
+            let rules = self.peer_rules(view);
+            let verdict = rules.validate(self.level_of(link), self.hello_at(link));
+            if self.partner != Some(link) && verdict.is_err() {
+                self.refuse_peer(link, view);
+            }
+        }
+    }
+
     pub(super) fn on_recognized(&mut self, link: LinkId, view: &mut View<'_>) {
         let peer = self.link_mut(link);
         peer.has_recognized = true;

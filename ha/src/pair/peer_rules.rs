@@ -120,6 +120,9 @@ impl PeerRules<'_> {
                 "it is not at the address of this broker's former primary; name its connector in the cluster connection, or give both brokers a group-name",
             );
         }
+        if may_differ && has_data && self.has_other_primary(hello) {
+            return Err("this broker's node already has a running primary at another address");
+        }
         let keeps_node = self.is_damaged || self.settings.primary;
         match hello.node {
             Some(node)
@@ -131,16 +134,27 @@ impl PeerRules<'_> {
         }
     }
 
-    /// R1: whether this is the broker that this one was last paired with, or a new installation at its address.
+    /// D2: whether a primary of this node is linked at another address. Several nodes may share a `group-name`.
+    fn has_other_primary(&self, new: &Hello) -> bool {
+        let node = Some(self.view.state.node_id);
+        let mut hellos = self.links.values().filter_map(|peer| peer.hello.as_ref());
+        self.settings.coordination.is_none()
+            && hellos.any(|it| it.primary && it.node == node && it.address != new.address)
+    }
+
+    /// R1: whether this is the broker that this one was last paired with, or another installation at its address.
     pub fn is_former_peer(&self, hello: &Hello) -> bool {
-        let history = &self.view.state.history;
-        if history.iter().any(|it| it.in_sync.contains(&hello.broker)) {
-            return last_peer(self.view.state.broker_id, history) == Some(hello.broker);
-        }
+        let (history, address) = (&self.view.state.history, self.view.state.peer.as_ref());
         // Where the brokers share one address, a spare is at it too.
         let may_be_spare = hello.address == self.settings.address && !hello.history.is_empty();
-        let address = self.view.state.peer.as_ref();
-        address.is_none_or(|it| *it == hello.address && !may_be_spare)
+        if address == Some(&hello.address) && !may_be_spare {
+            // It may have a new id, or an earlier one from a restored copy.
+            return true;
+        }
+        match history.iter().any(|it| it.in_sync.contains(&hello.broker)) {
+            true => last_peer(self.view.state.broker_id, history) == Some(hello.broker),
+            false => address.is_none(),
+        }
     }
 
     /// R1, R2: whether this broker may become active if the other one does not object.

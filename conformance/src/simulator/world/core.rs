@@ -7,6 +7,7 @@ use super::{Phase, World, WorldEvent};
 use crate::simulator::amqp;
 use crate::simulator::check::Violation;
 use crate::simulator::context::Context;
+use crate::simulator::core::branch::Progress;
 use crate::simulator::core::client::{Client, ClientOutput, Stage};
 use crate::simulator::core::{self, workload};
 use crate::simulator::network::{Direction, Link, LinkId};
@@ -114,6 +115,14 @@ impl World {
     }
 
     fn core_wants_to_connect(&mut self, number: usize) -> bool {
+        // A transaction manager repeats its recovery scan. This one scans once, so it waits until its last PREPARE has run.
+        let mut branches = self.core.clients[number].branches.iter();
+        let process = self.machine.process.as_ref();
+        if branches.any(|it| it.progress == Progress::Unknown)
+            && process.is_some_and(|it| it.node().engine().deferred_bytes() > 0)
+        {
+            return false;
+        }
         match self.phase {
             Phase::Work => self.random.chance(30),
             Phase::Listen | Phase::Leave | Phase::Drain => {

@@ -25,7 +25,7 @@ pub struct Broker {
     pub side: usize,
     pub up: bool,
     pub pair: Pair,
-    settings: PairSettings,
+    pub settings: PairSettings,
     pub checks_network: bool,
     /// As the machine sees it, and as the disk has it.
     pub state: NodeState,

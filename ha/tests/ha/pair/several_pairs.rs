@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A cluster of several pairs: an empty backup meets all primaries, and joins the one that accepts it.
 
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Position};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::pair::{HaEvent, Order, Pair, Role};
 use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
-use super::broker::Broker;
+use super::broker::{Broker, Entry};
 
 /// The primary of another node, which serves since some epochs.
 pub fn primary(number: u8, epoch: u64) -> Hello {
@@ -100,6 +100,39 @@ fn a_third_broker_is_refused_by_a_complete_pair_without_a_log_line() {
     assert_eq!(refusals(&orders), 0, "{orders:?}");
     let hangs_up = Order::Peer(PeerRequest::HangUp(LinkId(4)));
     assert!(orders.contains(&hangs_up), "{orders:?}");
+}
+
+#[test]
+fn a_backup_that_has_joined_one_primary_turns_new_ones_away_also_in_its_group() {
+    for group in ["", "shared"] {
+        let mut standby = Broker::new(1, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
+        standby.settings.group = group.into();
+        standby.start();
+        standby.turn(0, Pair::recovered);
+        let own = Hello {
+            group: group.into(),
+            ..primary(7, 1)
+        };
+        let new = Hello {
+            group: group.into(),
+            node: None,
+            role: PeerRole::Busy,
+            history: Vec::new(),
+            ..primary(8, 0)
+        };
+        let hang_up = |link| Order::Peer(PeerRequest::HangUp(LinkId(link)));
+        meets(&mut standby, LinkId(1), new.clone());
+        let level = PeerEvent::Said(Message::Level(Level::HIGHEST));
+        standby.turn(0, |pair, view| pair.peer(LinkId(1), level, view));
+        assert!(!meets(&mut standby, LinkId(2), own.clone()).contains(&hang_up(1)));
+
+        standby.log.push(Entry {
+            branch: own.history[0].branch,
+            value: 0,
+            from: None,
+        });
+        assert!(standby.turn(0, Pair::tick).contains(&hang_up(1)), "{group}");
+    }
 }
 
 fn refusals(orders: &[Order]) -> usize {
