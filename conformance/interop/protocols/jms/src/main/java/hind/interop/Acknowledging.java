@@ -110,7 +110,7 @@ final class Acknowledging {
         Client.sendNumbers(session, queue, 500);
         for (String selector : new String[] {null, "number >= 490"}) {
             try (QueueBrowser browser = session.createBrowser(queue, selector)) {
-                Enumeration<?> messages = browser.getEnumeration();
+                Enumeration<?> messages = new Browsed(browser);
                 int number = selector == null ? 0 : 490;
                 for (Object message : Collections.list(messages)) {
                     Expect.equal(Integer.toString(number++), ((TextMessage) message).getText(), "browsed");

@@ -44,7 +44,7 @@ final class Bodies {
         producer.send(session.createTextMessage("x".repeat(1_000_000)));
         producer.send(session.createTextMessage("after"));
         try (QueueBrowser browser = session.createBrowser(queue)) {
-            Enumeration<?> messages = browser.getEnumeration();
+            Enumeration<?> messages = new Browsed(browser);
             Expect.equal("before", ((TextMessage) messages.nextElement()).getText(), "first");
             BytesMessage found = (BytesMessage) messages.nextElement();
             Expect.equal(SIZE, found.getBodyLength(), "length");

@@ -70,7 +70,7 @@ final class Connections {
             producer.send(sent);
             producer.send(session.createTextMessage("x".repeat(1_000_000)));
             producer.send(sent);
-            java.util.Enumeration<?> browsed = session.createBrowser(client.queue(session)).getEnumeration();
+            java.util.Enumeration<?> browsed = new Browsed(session.createBrowser(client.queue(session)));
             Expect.equal(4, java.util.Collections.list(browsed).size(), "browsed");
             try (MessageConsumer consumer = session.createConsumer(client.queue(session))) {
                 for (int length : new int[] {6, 1_000_000}) {

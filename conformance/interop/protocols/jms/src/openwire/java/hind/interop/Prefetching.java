@@ -83,7 +83,7 @@ final class Prefetching {
             for (int mode : new int[] {Session.AUTO_ACKNOWLEDGE, Session.CLIENT_ACKNOWLEDGE, Session.SESSION_TRANSACTED}) {
                 Session session = client.connect(Queues.prefetch(window)).createSession(mode == Session.SESSION_TRANSACTED, mode);
                 try (QueueBrowser browser = session.createBrowser(client.queue(session))) {
-                    java.util.Enumeration<?> messages = browser.getEnumeration();
+                    java.util.Enumeration<?> messages = new Browsed(browser);
                     Expect.equal(12, Collections.list(messages).size(), "window " + window + ", mode " + mode);
                 }
             }
