@@ -70,6 +70,8 @@ impl Topology {
     #[must_use]
     pub fn without_active(&self) -> Self {
         Self {
+            // A broker that is about to serve sends its real topology later, and a client ignores a number that it has seen.
+            event: self.event - i64::from(self.is_here),
             is_here: false,
             active: None,
             backup: self.failover_candidate().cloned(),

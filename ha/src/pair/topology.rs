@@ -49,6 +49,13 @@ impl ClientTopology {
         Some(Topology { event, ..topology })
     }
 
+    /// Whether the last update was that of an active broker in an earlier epoch.
+    fn has_served_before(&self, epoch: u64) -> bool {
+        self.last
+            .as_ref()
+            .is_some_and(|(of, last)| last.is_here && *of < epoch)
+    }
+
     fn id_text(&mut self, id: NodeId) -> Arc<str> {
         match &self.id {
             Some((known, text)) if *known == id => Arc::clone(text),
@@ -102,6 +109,11 @@ impl Pair {
             | Role::Ended => return None,
         };
         let is_here = self.serves();
+        // After a crash the broker would take the new epoch again, and repeat numbers that clients have seen.
+        if is_here && self.writing.is_some() && self.client_topology.has_served_before(state.epoch)
+        {
+            return None;
+        }
         self.client_topology.update(state, active, backup, is_here)
     }
 }

@@ -155,8 +155,10 @@ impl Client {
 
     /// A violation that this client has met.
     pub fn violation(&self, what: &str) -> Violation {
-        let (protocol, addresses) = (self.protocol, self.addresses());
-        let what = format!("a client of {protocol:?} that knows {addresses:?}: {what}");
+        let (protocol, addresses, nodes) = (self.protocol, self.addresses(), &self.nodes);
+        let what = format!(
+            "a client of {protocol:?} that knows {addresses:?}: {what}; its nodes are {nodes:?}"
+        );
         Violation::new("hints", what)
     }
 }
