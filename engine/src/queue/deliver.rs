@@ -225,7 +225,7 @@ impl Queue {
     }
 
     /// The terms for a message that was in flight when its client disconnected. The same client gets it under the same
-    /// packet id. If it goes to another client, that id is freed.
+    /// packet id. If it goes to another client, an id of QoS 1 is freed.
     fn sent_before(
         &self,
         id: MessageId,
@@ -244,12 +244,15 @@ impl Queue {
         let by_packet = matches!(consumer.settling, Settling::ByPacket(_));
         let is_same = consumer.client_session == Some(owner) && by_packet;
         if !is_same {
-            session.packets.completed(packet);
-            let void = Record::PacketCompleted {
-                session: owner,
-                packet,
-            };
-            dispatched.records.extend(session.kept.then_some(void));
+            // A QoS 2 client would take the next message with this id for a repetition, so it must get a PUBREL first.
+            if flight.qos != Qos::ExactlyOnce {
+                session.packets.completed(packet);
+                let void = Record::PacketCompleted {
+                    session: owner,
+                    packet,
+                };
+                dispatched.records.extend(session.kept.then_some(void));
+            }
             sessions.away.remove(&key);
             return None;
         }
