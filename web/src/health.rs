@@ -60,7 +60,11 @@ impl Probe {
 
 /// Answers a probe with 200 or 503. The body lists all faults, also those that do not fail this probe.
 pub fn handle(probe: Probe, status: &Status) -> Response {
-    let faults = status.faults();
+    report(probe, status, status.faults())
+}
+
+/// As [`handle`], with the given faults.
+pub(crate) fn report(probe: Probe, status: &Status, faults: Vec<Fault>) -> Response {
     let passes = probe.passes(&faults);
     let shown = faults.into_iter().map(|fault| {
         Json::object([

@@ -94,10 +94,11 @@ impl Site {
             Route::Console(base, path) => self.console(request, arrival, base, path).await,
             Route::Unknown => reply::not_found(),
             _ if !is_read => reply::only_methods("GET, HEAD"),
-            Route::Health(probe) => health::handle(
-                probe.with_query(request.uri().query()),
-                &self.monitor.status(),
-            ),
+            Route::Health(probe) => {
+                let status = self.monitor.status();
+                let faults = status.all_faults(&*self.monitor);
+                health::report(probe.with_query(request.uri().query()), &status, faults)
+            }
             Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),
         }

@@ -179,6 +179,11 @@ impl Monitor for BrokerMonitor {
         }
     }
 
+    fn lacks_cluster_credentials(&self) -> bool {
+        let context = self.context.upgrade();
+        context.is_some_and(|it| it.turn.lacks_cluster_credentials)
+    }
+
     fn measurements(&self) -> Measurements {
         let context = self.context.upgrade();
         let snapshot = context.as_ref().map(|context| &context.turn.snapshot);

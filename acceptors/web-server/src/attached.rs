@@ -43,6 +43,11 @@ impl Monitor for Attached {
         monitor.map(|it| it.status()).unwrap_or_default()
     }
 
+    fn lacks_cluster_credentials(&self) -> bool {
+        let monitor = self.monitor.read().clone();
+        monitor.is_some_and(|it| it.lacks_cluster_credentials())
+    }
+
     fn measurements(&self) -> Measurements {
         let monitor = self.monitor.read().clone();
         monitor.map(|it| it.measurements()).unwrap_or_default()

@@ -5,6 +5,7 @@ use hind_model::address::settings::Factor;
 use hind_model::ha::cluster::{
     Cluster, ClusterConnection, ClusterUser, MessageLoadBalancing, Peers,
 };
+use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
 use crate::broker::connectors::Connectors;
 use crate::broker::discovery_groups::DiscoveryGroups;
@@ -17,6 +18,7 @@ use crate::xml::reader::Reader;
 
 /// Artemis's published default credentials. Since 2.54 Artemis refuses them too.
 pub(crate) const DEFAULT_CREDENTIALS: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
+const ACCEPT_DEFAULTS: &str = "accept-default-cluster-credentials";
 
 /// Reads the cluster settings.
 pub(crate) fn read(
@@ -48,21 +50,31 @@ fn user(core: &Element, codec: &Codec, findings: &mut Findings) -> Option<Cluste
         parse,
         |_| "****".to_owned(),
     );
+    let accepts = reader.given(ACCEPT_DEFAULTS, |reader, name| reader.bool(name, false));
     // Without security any credentials are accepted.
     let open = core.child("security-enabled");
     let open = open.is_some_and(|enabled| enabled.text == "false");
     if open || [name.as_str(), &password] != DEFAULT_CREDENTIALS {
         return Some(ClusterUser { name, password });
     }
-    if let Some(connections) = core.child("cluster-connections") {
-        let text = "AMQ222007: <cluster-user> and <cluster-password> have Artemis's well-known defaults, so no \
-            broker can join with them; set both to values of your own";
+    if let Some(element) = core
+        .child(ACCEPT_DEFAULTS)
+        .filter(|_| accepts == Some(true))
+    {
+        let text = "the cluster user and password are Artemis's well-known defaults, so anyone who reaches an acceptor can read \
+            and send every message; set <cluster-user> and <cluster-password> on all brokers, then remove this element";
         findings.note(
             Level::Warn,
-            &connections.position,
-            "cluster-password",
+            &element.position,
+            ACCEPT_DEFAULTS,
             text.to_owned(),
         );
+        return Some(ClusterUser { name, password });
+    }
+    let connections = core.child("cluster-connections");
+    if let Some(connections) = connections.filter(|it| it.child("cluster-connection").is_some()) {
+        let text = format!("AMQ222007: {NO_CREDENTIALS} {CREDENTIALS_REMEDY}");
+        findings.note(Level::Warn, &connections.position, "cluster-password", text);
     }
     None
 }

@@ -27,7 +27,9 @@ const RENAMED: [(&str, &str); 3] = [
 
 /// What to add to a pair that has the default cluster credentials.
 const CLUSTER_CREDENTIALS: &str = "these two lines in <core> of both brokers, with a secret of your own:\n    \
-    <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>";
+    <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>\n  \
+    or, while Artemis brokers of its cluster use the defaults:\n    \
+    <accept-default-cluster-credentials>true</accept-default-cluster-credentials>";
 
 /// Reads the policy. An unsupported one is an error, so that an operator does not rely on it.
 pub(crate) fn read(

@@ -51,6 +51,12 @@ impl Node {
         }
     }
 
+    /// Whether it has a cluster connection, but no credentials for it.
+    #[doc(hidden)]
+    pub fn lacks_cluster_credentials(&self) -> bool {
+        self.settings.cluster.lacks_credentials()
+    }
+
     /// Where clients and the peer reach this broker (`host:port`), if it belongs to a pair.
     pub fn pair_address(&self) -> Option<&Arc<str>> {
         let replicated = self.settings.pair.as_ref().map(|pair| &pair.address);

@@ -337,6 +337,10 @@ impl Remark {
     pub fn log(&self) {
         match self.level {
             Level::Info => Line::server_info(self.to_string()).log(),
+            // It stays a warning for `check config`, because the broker starts.
+            Level::Warn if self.text.starts_with("AMQ222007") => {
+                catalogue::configuration::DEFAULT_CREDENTIALS.log(self)
+            }
             Level::Warn => catalogue::configuration::CONFIGURATION_WARNING.log(self),
         }
     }

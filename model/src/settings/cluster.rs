@@ -68,6 +68,24 @@ pub struct ClusterSettings {
     pub internal_prefix: Arc<str>,
 }
 
+/// What [`ClusterSettings::lacks_credentials`] means for an operator.
+#[doc(hidden)]
+pub const NO_CREDENTIALS: &str = "The cluster user and password are Artemis's well-known defaults, so this broker joins no cluster \
+    and exchanges no messages with other nodes.";
+/// What to do about [`NO_CREDENTIALS`].
+#[doc(hidden)]
+pub const CREDENTIALS_REMEDY: &str = "Add <cluster-user>cluster</cluster-user> <cluster-password>YOUR-SECRET</cluster-password> to \
+    <core> on every node, and restart. To join Artemis nodes that use the defaults, add \
+    <accept-default-cluster-credentials>true</accept-default-cluster-credentials> instead.";
+
+impl ClusterSettings {
+    /// Whether there is a cluster connection that cannot be used for lack of credentials.
+    #[doc(hidden)]
+    pub fn lacks_credentials(&self) -> bool {
+        self.user.is_none() && !self.connections.is_empty()
+    }
+}
+
 impl Default for ClusterSettings {
     fn default() -> Self {
         Self {

@@ -17,6 +17,8 @@ pub use audit::{Audit, AuditLogger};
 pub use cluster::{
     BridgeDeployment, ClusterSettings, Clustered, GroupingHandler, ScaleDown, ScaleDownTrigger,
 };
+#[doc(hidden)]
+pub use cluster::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 pub use deployment::{
     ADD_HEADERS, AddressDeployment, DivertDeployment, DivertRouting, QueueDeployment,
 };

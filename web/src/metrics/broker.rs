@@ -3,11 +3,12 @@
 
 use super::text::Text;
 use crate::health::Probe;
-use crate::status::{AcceptorState, Condition, Measurements, Pair, Process, Replica, Role, Status};
+use crate::status::{AcceptorState, Condition, Monitor, Pair, Process, Replica, Role, Status};
 
-pub(super) fn write(text: &mut Text, status: &Status, measurements: &Measurements) {
+pub(super) fn write(text: &mut Text, status: &Status, monitor: &dyn Monitor) {
+    let measurements = &monitor.measurements();
     identity(text, status);
-    health(text, status);
+    health(text, status, monitor);
     resources(text, status);
     if let Some(pair) = &status.pair {
         replication(text, pair);
@@ -60,9 +61,9 @@ fn identity(text: &mut Text, status: &Status) {
     );
 }
 
-fn health(text: &mut Text, status: &Status) {
+fn health(text: &mut Text, status: &Status, monitor: &dyn Monitor) {
     let flag = |is_set: bool| Some(u8::from(is_set));
-    let faults = status.faults();
+    let faults = status.all_faults(monitor);
     text.single(
         "artemis_active",
         "1 if the broker is active",

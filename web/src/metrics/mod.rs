@@ -59,7 +59,7 @@ impl Metrics {
         };
         let (status, format) = (monitor.status(), Format::accepted_by(request));
         let mut text = Text::new(format, &status.name);
-        broker::write(&mut text, &status, &monitor.measurements());
+        broker::write(&mut text, &status, monitor);
         let (body, remainder) = table::begin(table, text);
         let mut response = Response::new(body);
         let content_type = HeaderValue::from_static(format.content_type());

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use super::{AcceptorState, Pair, Replica, Role, Status};
+use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
+
+use super::{AcceptorState, Monitor, Pair, Replica, Role, Status};
 
 /// A turn or a sync is meant to take milliseconds. Clients have waited noticeably after this long.
 const STUCK_AFTER: Duration = Duration::from_millis(1_500);
@@ -56,6 +58,9 @@ pub enum Condition {
     /// The passive broker is a spare.
     #[doc(hidden)]
     Spare,
+    /// The cluster connection is not used, for lack of credentials.
+    #[doc(hidden)]
+    ClusterCredentials,
 }
 
 /// How bad a [`Fault`] is, in rising order.
@@ -91,7 +96,9 @@ impl Condition {
 
     /// All conditions.
     pub(crate) fn every() -> impl Iterator<Item = Self> {
-        Self::ALL.into_iter().chain([Self::MinInSync, Self::Spare])
+        Self::ALL
+            .into_iter()
+            .chain([Self::MinInSync, Self::Spare, Self::ClusterCredentials])
     }
 
     /// The name in metrics and health reports.
@@ -112,6 +119,7 @@ impl Condition {
             Self::ArbiterUnreachable => "arbiter-unreachable",
             Self::MinInSync => "min-in-sync",
             Self::Spare => "spare",
+            Self::ClusterCredentials => "cluster-credentials",
         }
     }
 
@@ -143,6 +151,20 @@ impl Status {
         ];
         let mut faults: Vec<Fault> = faults.into_iter().flatten().collect();
         faults.sort_by_key(|fault| std::cmp::Reverse(fault.severity));
+        faults
+    }
+
+    /// The current faults with those of the configuration, the worst first.
+    pub(crate) fn all_faults(&self, monitor: &dyn Monitor) -> Vec<Fault> {
+        let mut faults = self.faults();
+        if monitor.lacks_cluster_credentials() {
+            let text = format!("{NO_CREDENTIALS} {CREDENTIALS_REMEDY}");
+            let place = faults.partition_point(|it| it.severity >= Severity::Degraded);
+            faults.insert(
+                place,
+                Condition::ClusterCredentials.fault(Severity::Degraded, text),
+            );
+        }
         faults
     }
 

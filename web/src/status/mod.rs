@@ -21,6 +21,12 @@ pub trait Monitor: Send + Sync {
     fn measurements(&self) -> Measurements {
         Measurements::default()
     }
+
+    /// Whether the broker has a cluster connection, but no credentials for it.
+    #[doc(hidden)]
+    fn lacks_cluster_credentials(&self) -> bool {
+        false
+    }
 }
 
 /// The broker at one moment. [`Status::faults`] says what is wrong with it.

@@ -60,6 +60,11 @@ pub trait NodeInterface: Send {
     fn pair_address(&self) -> Option<Arc<str>> {
         None
     }
+    /// Whether it has a cluster connection, but no credentials for it.
+    #[doc(hidden)]
+    fn lacks_cluster_credentials(&self) -> bool {
+        false
+    }
     /// The scale-down groups of the nodes in the latest topology.
     fn scale_down_groups(&self) -> ScaleDownGroups {
         ScaleDownGroups::default()
@@ -104,6 +109,10 @@ impl NodeInterface for Node {
 
     fn pair_address(&self) -> Option<Arc<str>> {
         Node::pair_address(self).cloned()
+    }
+
+    fn lacks_cluster_credentials(&self) -> bool {
+        Node::lacks_cluster_credentials(self)
     }
 
     fn scale_down_groups(&self) -> ScaleDownGroups {
@@ -194,6 +203,9 @@ pub struct Turn {
     /// The result of [`NodeInterface::pair_address`].
     #[doc(hidden)]
     pub pair_address: Option<Arc<str>>,
+    /// The result of [`NodeInterface::lacks_cluster_credentials`].
+    #[doc(hidden)]
+    pub lacks_cluster_credentials: bool,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
     /// `None` until some node has had a scale-down group.
@@ -233,6 +245,7 @@ impl Turn {
         Self {
             snapshot: Snapshot::default(),
             pair_address: node.pair_address(),
+            lacks_cluster_credentials: node.lacks_cluster_credentials(),
             locked: Mutex::new(LockedNode {
                 node,
                 effects: Effects::default(),

@@ -24,4 +24,9 @@ subject! {
         meaning: "`log4j2.properties` has changed, but its appenders cannot be opened. The previous log settings stay \
             in force.",
         action: "Check the appenders' `fileName` and the permissions of the directory, then save the file again.";
+    DEFAULT_CREDENTIALS = HIND1105, Error,
+        meaning: "The broker has a cluster connection, but only Artemis's default cluster credentials. It serves its own \
+            clients, and exchanges no messages with other nodes.",
+        action: "Set `cluster-user` and `cluster-password` on every node, or `accept-default-cluster-credentials` on this \
+            one, and restart.";
 }

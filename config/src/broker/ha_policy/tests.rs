@@ -436,6 +436,16 @@ fn default_cluster_credentials_are_refused() {
             .iter()
             .any(|note| note.text.starts_with("AMQ222007"))
     );
+    for (accepts, is_member) in [("true", true), ("false", false)] {
+        let (settings, findings) = core(&format!(
+            "<accept-default-cluster-credentials>{accepts}</accept-default-cluster-credentials>{CONNECTORS}{known}\
+             <ha-policy><replication><primary/></replication></ha-policy>"
+        ));
+        assert_eq!(
+            (settings.cluster.user.is_some(), findings.errors.is_empty()),
+            (is_member, is_member)
+        );
+    }
     // Without security it makes no difference.
     let (settings, _) = core(&format!(
         "<security-enabled>false</security-enabled>{CONNECTORS}{known}"
@@ -447,7 +457,9 @@ fn default_cluster_credentials_are_refused() {
         [
             "a replicated pair cannot use Artemis's well-known cluster user and password, which would give any client access \
             to the journal; expected these two lines in <core> of both brokers, with a secret of your own:\n    \
-            <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>"
+            <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>\n  \
+            or, while Artemis brokers of its cluster use the defaults:\n    \
+            <accept-default-cluster-credentials>true</accept-default-cluster-credentials>"
         ]
     );
 }

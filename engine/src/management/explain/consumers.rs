@@ -26,6 +26,7 @@ enum Obstacle<'a> {
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     paused(of, report);
+    forwarding::check_credentials(of, report);
     if forwarding::check_bridges(of, report) {
         return;
     }

@@ -2,7 +2,7 @@
 //! Why the messages of a queue do not move to another broker: by a bridge, or by redistribution.
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::json::Json;
+use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
 use super::finding::{Report, counted, excerpt, manage, quoted};
 use super::{EXAMINED_MAX, Subject};
@@ -87,11 +87,18 @@ fn held_by(of: Subject<'_>, bridge: &Bridge) -> Option<usize> {
 }
 
 fn gone_for_good(of: Subject<'_>) -> String {
-    let name = Json::from(of.queue.name());
     format!(
-        "Start that node, or restore the connection to it. If it is gone for good, move the messages elsewhere, and then run `{}`.",
-        manage("broker", "destroyQueue", &[name, true.into()])
+        "Start that node, or restore the connection to it. If it is gone for good, run `hind cluster forget {}`, which routes \
+         these messages anew.",
+        quoted(of.queue.name().rsplit('.').next().unwrap_or_default())
     )
+}
+
+/// Reports a cluster connection that is not used, because consumers and producers on other nodes cannot be known then.
+pub(super) fn check_credentials(of: Subject<'_>, report: &mut Report) {
+    if of.cx.settings.cluster.lacks_credentials() {
+        report.add("cluster-credentials", NO_CREDENTIALS, CREDENTIALS_REMEDY);
+    }
 }
 
 /// Reports consumers of the queue's namesakes on other nodes, to which its messages do not move.
