@@ -35,6 +35,7 @@ mod deferred;
 mod disk;
 mod dispatch;
 mod jobs;
+mod mqtt;
 mod outgoing;
 mod query;
 mod reload;
@@ -46,10 +47,8 @@ pub mod summary;
 
 use std::collections::BTreeSet;
 
-use hind_model::command::{
-    ClientSessionCommand, Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand,
-};
-use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, TransactionId};
+use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
+use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
 use hind_model::terminus::TerminusCommand;
 
 use crate::bridge::Bridges;
@@ -70,6 +69,7 @@ use crate::paging::store::make_visible;
 use crate::paging::{Depager, PageStore};
 use crate::queue::Queue;
 use crate::queue_operation::Purges;
+use crate::roaming::Roaming;
 use crate::routing::RoutingState;
 use crate::routing::cluster::members::restore_members;
 use crate::routing::delete_address::AddressDeletions;
@@ -117,6 +117,7 @@ pub struct Engine {
     transactions: Transactions,
     termini: Termini,
     mqtt_sessions: MqttSessions,
+    roaming: Roaming,
     bridges: Bridges,
     scale_downs: ScaleDowns,
     management: Management,
@@ -156,6 +157,7 @@ impl Engine {
             transactions: Transactions::default(),
             termini: Termini::default(),
             mqtt_sessions: MqttSessions::default(),
+            roaming: Roaming::default(),
             bridges: Bridges::default(),
             scale_downs: ScaleDowns::default(),
             metadata: MetadataCounts::default(),
@@ -229,6 +231,7 @@ impl Engine {
         router!(self).delete_temporary_addresses(turn);
         self.cx.settings = self.cx.state.settings();
         restore_members(&mut router!(self), turn);
+        self.roaming.restore(&mut router!(self), turn);
         self.cluster.start_grouping(&mut self.cx, turn);
         self.deployment.deploy_all(&mut router!(self), turn);
         self.transactions.large_commits.resume(&mut self.cx, true);
@@ -366,30 +369,6 @@ impl Engine {
     /// The effects that wait for durability.
     pub fn gate(&self) -> &Gate {
         &self.cx.gate
-    }
-
-    fn mqtt_command(
-        &mut self,
-        from: ConnectionId,
-        id: SessionId,
-        command: ClientSessionCommand,
-        turn: &mut Turn<'_>,
-    ) {
-        if matches!(command, ClientSessionCommand::Leave { .. })
-            && !self.close_surplus_consumers(from, false, turn)
-        {
-            return self
-                .deferred
-                .repeat(from, Command::ClientSession(id, command));
-        }
-        self.mqtt_sessions.client_session(
-            &mut router!(self),
-            &mut self.flow,
-            &mut self.purges,
-            (from, id),
-            command,
-            turn,
-        );
     }
 
     fn consumer_command(

@@ -27,6 +27,7 @@ mod paging;
 pub mod queue;
 mod queue_operation;
 pub mod retained;
+mod roaming;
 mod routed;
 pub mod routing;
 mod scale_down;

@@ -14,6 +14,8 @@ use crate::gate::Held;
 use crate::paging::PageStore;
 use crate::paging::store::page_for;
 use crate::queue::Queue;
+use crate::queue::tally::Departure;
+use crate::queue_operation::remove::remove_message;
 use crate::settings::ClusteredSettings;
 use crate::state::{Queues, State};
 use crate::storage::Position;
@@ -59,6 +61,8 @@ pub(crate) struct Chosen {
     pub volatile: SmallVec<[QueueId; 1]>,
     /// The distinct addresses of these queues.
     addresses: SmallVec<[AddressId; 2]>,
+    /// The cluster has accepted the message earlier, so a full address pages it.
+    pub is_moved: bool,
 }
 
 impl Chosen {
@@ -89,6 +93,17 @@ impl Chosen {
             .retain(|address| left.clone().any(|it| it.address_id() == *address));
     }
 
+    /// Replaces the queues of arriving MQTT sessions by their staging queues, which have the same addresses.
+    #[inline]
+    pub fn stage(&mut self, cx: &Context) {
+        if !cx.staging.is_empty() {
+            for id in self.logged.iter_mut().chain(&mut self.volatile) {
+                let staging = cx.staging.get(id).and_then(|it| cx.state.queues.get(*it));
+                *id = staging.map_or(*id, Queue::id);
+            }
+        }
+    }
+
     /// Whether no queue was selected.
     pub fn is_empty(&self) -> bool {
         self.addresses.is_empty()
@@ -98,7 +113,7 @@ impl Chosen {
     pub(crate) fn take_paged(&mut self, cx: &mut Context, turn: &mut Turn<'_>) -> Vec<PagedTo> {
         let mut paged = Vec::new();
         for address in std::mem::take(&mut self.addresses) {
-            let Some(place) = page_for(cx, address, turn) else {
+            let Some(place) = page_for(cx, address, self.is_moved, turn) else {
                 continue;
             };
             let queues = &cx.state.queues;
@@ -149,6 +164,30 @@ impl Routed {
         }
     }
 
+    /// Assigns an id to a message that the cluster has accepted earlier, and routes it to exactly this queue.
+    pub(crate) fn moved(
+        cx: &mut Context,
+        mut message: Message,
+        (queue, scheduled): (QueueId, u64),
+        turn: &mut Turn<'_>,
+    ) -> Option<Self> {
+        message.id = MessageId(cx.new_id(turn));
+        let mut chosen = Chosen {
+            is_moved: true,
+            ..Chosen::default()
+        };
+        chosen.add(cx.state.queues.get(queue)?, &message);
+        Some(Self {
+            paged: chosen.take_paged(cx, turn),
+            message: Arc::new(message),
+            logged: chosen.logged,
+            volatile: chosen.volatile,
+            scheduled,
+            duplicate: None,
+            diverted: Vec::new(),
+        })
+    }
+
     /// Appends the records that make it durable.
     pub fn records(&self, unit: &mut Unit) {
         if let Some(seen) = self.duplicate.as_ref().filter(|it| it.is_journalled) {
@@ -170,6 +209,27 @@ impl Routed {
         }
         for copy in &self.diverted {
             copy.records(unit);
+        }
+    }
+
+    /// Stores copies of a waiting message and removes it from its queue, atomically.
+    pub(crate) fn replace(
+        cx: &mut Context,
+        pages: &mut PageStore,
+        (queue, message): (QueueId, MessageId),
+        copies: SmallVec<[Self; 1]>,
+        turn: &mut Turn<'_>,
+    ) {
+        /// The [work](crate::work) of copying a message with its new properties, beside storing the copy.
+        const COPY: u64 = 8;
+        cx.spend(COPY * copies.len().max(1) as u64);
+        let mut unit = Unit::new();
+        copies.iter().for_each(|copy| copy.records(&mut unit));
+        remove_message(cx, queue, message, Departure::Acknowledged, &mut unit, turn);
+        // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
+        cx.commit(None, &unit, true, turn);
+        for copy in copies {
+            copy.enqueue(cx, pages, None, turn);
         }
     }
 

@@ -150,6 +150,16 @@ pub enum Report {
     LoginRefused(String),
     /// The target of a scale-down has confirmed the last [`Step`].
     StepDone,
+    /// The target of a scale-down does not take the messages of a queue.
+    #[doc(hidden)]
+    QueueRefused {
+        /// The local queue.
+        queue: Arc<str>,
+        /// Why, and what to do.
+        reason: String,
+        /// Another attempt would fail too. Otherwise the connection ends.
+        is_final: bool,
+    },
     /// A Core bridge forwards with a weaker guarantee than usual.
     Caveat(Caveat),
 }

@@ -30,6 +30,10 @@ pub(super) fn line(event: &ClusterEvent) -> Line {
         } => Line::server_info(format!(
             "Cluster connection to {address} is not established yet: {reason}. Retrying."
         )),
+        ClusterEvent::DuplicateNodeId { node_id, address } => peers::DUPLICATE_NODE_ID.line(format!(
+            "The active broker at {address} has this broker's node id {node_id}. The cluster sends messages to only one of \
+             the two. If one data directory is a copy of the other, stop that broker, and start it with an empty one."
+        )),
         ClusterEvent::Left(node_id) => {
             Line::server_info(format!("Node {node_id} has left the cluster"))
         }

@@ -27,6 +27,13 @@ pub(super) fn lines(event: ScaleDownEvent) -> Vec<Line> {
             });
             return [done].into_iter().chain(kept).collect();
         }
+        ScaleDownEvent::LeftOut { queue, messages, reason } => scale_down::LEFT_OUT.line(format!(
+            "Cannot scale down queue {queue}: {reason}. Its {messages} messages stay on this broker."
+        )),
+        ScaleDownEvent::Forgotten { node, moved, dead_letters } => Line::server_info(format!(
+            "Node {node} is forgotten. The {moved} messages that were waiting for it were routed anew; {dead_letters} \
+             copies for subscriptions that no other node has were dead-lettered."
+        )),
         ScaleDownEvent::Failed { reason, moved } => scale_down::FAILED.line(format!(
             "Unable to scaleDown messages: {reason}. {moved} messages have moved; the others stay in this broker's data \
              directory. Do not delete it."

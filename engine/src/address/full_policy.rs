@@ -46,10 +46,19 @@ impl Address {
             AddressFullPolicy::Drop => Admission::Drop,
             AddressFullPolicy::Fail => Admission::Refuse,
         };
-        match self.has_reached_limit() || is_globally_full() {
+        match self.is_full() || is_globally_full() {
             true => when_full,
             false => Admission::Accept,
         }
+    }
+
+    /// Whether it has reached a limit, or has paged messages of other nodes beyond one.
+    pub(crate) fn is_full(&self) -> bool {
+        self.has_reached_limit() || self.paging.active && !self.pages_by_policy()
+    }
+
+    pub(crate) fn pages_by_policy(&self) -> bool {
+        self.settings.address_full_policy == AddressFullPolicy::Page
     }
 
     /// Whether it has reached `max-size-bytes` or `max-size-messages`.

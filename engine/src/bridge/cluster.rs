@@ -188,6 +188,7 @@ impl Bridges {
                 router.remove_member(index, &node, turn);
                 router.add_member(index, &node, turn);
             }
+            _ if !is_announced => router.cluster.member_stops(index, &node),
             _ => {}
         }
     }

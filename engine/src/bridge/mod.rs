@@ -173,7 +173,7 @@ impl Bridges {
             }
             Report::LoginRefused(why) => bridge.refused(why),
             Report::Caveat(caveat) => bridge.caveat(caveat, turn),
-            Report::StepDone => {}
+            Report::StepDone | Report::QueueRefused { .. } => {}
         }
     }
 

@@ -51,6 +51,10 @@ pub struct ClientSession {
     pub(crate) will_at: Option<u64>,
     /// When it ends, ms since 1970.
     pub(crate) ends_at: Option<u64>,
+    /// When its client last connected, or it arrived from another node, ms since 1970; 0 after a restart.
+    pub(crate) claimed_at: u64,
+    /// Its client last connected with a clean start.
+    pub(crate) is_clean: bool,
 }
 
 impl ClientSession {
@@ -71,6 +75,8 @@ impl ClientSession {
             stalled: Vec::new(),
             will_at: None,
             ends_at: None,
+            claimed_at: 0,
+            is_clean: false,
         }
     }
 

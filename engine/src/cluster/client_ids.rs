@@ -13,7 +13,7 @@ use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 
 use super::Cluster;
 use super::member::MemberId;
-use super::mqtt::ADDRESS;
+use super::mqtt::{ADDRESS, SessionClaim};
 use super::notification::{self, DISTANCE};
 use crate::context::Context;
 use crate::paging::PageStore;
@@ -27,6 +27,10 @@ const CLIENT_ID: &str = "_AMQ_Client_ID";
 /// Marks a message whose body is a list of claims, and holds the sender's node id. A claim is a time (u64), the length of a
 /// client id (u16) and that id.
 pub(super) const CLAIMS_OF: &str = "_HIND_ClaimsOf";
+/// Holds one byte for each claim: [`CLEAN`], [`PERSISTENT`] or 0. Release 0.2.0 neither sends nor reads it.
+const SESSIONS: &str = "_HIND_Sessions";
+const CLEAN: u8 = 1;
+const PERSISTENT: u8 = 2;
 /// A message takes no further claim from this size, in bytes.
 const BODY_MAX: usize = 32 * 1024;
 
@@ -36,13 +40,18 @@ impl Cluster {
         &mut self,
         cx: &mut Context,
         pages: &mut PageStore,
-        id: ConnectionId,
+        (id, is_clean): (ConnectionId, bool),
         turn: &mut Turn<'_>,
     ) {
         let mqtt = &mut self.mqtt;
         if let Some(client) = cx.clients.get_mut(id) {
-            // Later than every claim that has arrived, whatever the clocks of the nodes.
-            client.attached_at = turn.now.wall.max(mqtt.latest_claim.saturating_add(1));
+            client.attached_at = mqtt.time_after_claims(turn.now.wall);
+            if let Some(session) = client
+                .client_session
+                .and_then(|it| cx.state.client_sessions.get_mut(it))
+            {
+                (session.claimed_at, session.is_clean) = (client.attached_at, is_clean);
+            }
         }
         if !mqtt.peers.is_empty() {
             mqtt.attached.push(id);
@@ -108,16 +117,29 @@ impl Cluster {
         &mut self,
         cx: &mut Context,
         node_id: &str,
-        mut body: &[u8],
+        (mut body, properties): (&[u8], &Properties),
         turn: &mut Turn<'_>,
     ) {
+        let mut kinds = match properties.get(SESSIONS) {
+            Some(Value::Bytes(kinds)) => kinds.iter(),
+            _ => [].iter(),
+        };
         while let Some((time, client_id)) = next_claim(&mut body) {
+            let kind = kinds.next().copied();
             cx.spend(1);
             let latest = &mut self.mqtt.latest_claim;
             *latest = time.max(*latest);
             let client = holder_of(&cx.state, client_id).and_then(|it| cx.clients.get(it));
             if client.is_none_or(|it| (it.attached_at, &*cx.node_id) < (time, node_id)) {
-                give_way(cx, client_id, turn);
+                self.give_way(cx, client_id, turn);
+                let session = cx.state.client_sessions.of_client(client_id);
+                let session =
+                    session.filter(|it| it.kept && matches!(kind, Some(CLEAN | PERSISTENT)));
+                self.mqtt.superseded.extend(session.map(|it| SessionClaim {
+                    client_id: it.client_id.clone(),
+                    node: (kind == Some(PERSISTENT)).then(|| node_id.into()),
+                    time,
+                }));
             }
         }
     }
@@ -139,13 +161,33 @@ impl Cluster {
             && protocol.starts_with("MQTT")
             && let Some(client_id) = properties.text(CLIENT_ID)
         {
-            give_way(cx, client_id, turn);
+            self.give_way(cx, client_id, turn);
+        }
+    }
+
+    /// The client is connected to another node: closes its connection here, and cancels a will that has a delay [MQTT-3.1.3-9].
+    pub(crate) fn give_way(&self, cx: &mut Context, client_id: &str, turn: &mut Turn<'_>) {
+        let sessions = &mut cx.state.client_sessions;
+        let id = sessions.of_client(client_id).map(|it| it.id);
+        let Some(session) = id.and_then(|id| sessions.get_mut(id)) else {
+            return;
+        };
+        let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
+        // The end of the session publishes the will whatever its delay.
+        let outlasts = session.expiry != SessionExpiry::AT_ONCE;
+        let cancelled = session.will.take_if(|it| outlasts && it.will.delay_s > 0);
+        if let Some(holder) = holder {
+            cx.send_event(holder, Event::TakenOver, turn);
+        } else if cancelled.is_some() {
+            let left = session.logged.then(|| session.left_record());
+            sessions.set_times(id, None, ends_at);
+            cx.commit(None, left.as_slice(), false, turn);
         }
     }
 }
 
 fn claim_messages<'a>(cx: &Context, clients: impl Iterator<Item = &'a Client>) -> Vec<Message> {
-    let mut bodies: Vec<Vec<u8>> = Vec::new();
+    let mut bodies: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
     for client in clients {
         let session = client
             .client_session
@@ -155,41 +197,29 @@ fn claim_messages<'a>(cx: &Context, clients: impl Iterator<Item = &'a Client>) -
         else {
             continue;
         };
-        let mut body = bodies.pop_if(|it| it.len() < BODY_MAX).unwrap_or_default();
+        let (mut body, mut kinds) = bodies
+            .pop_if(|it| it.0.len() < BODY_MAX)
+            .unwrap_or_default();
+        kinds.push(match session {
+            Some(it) if it.is_clean => CLEAN,
+            Some(it) if it.kept => PERSISTENT,
+            _ => 0,
+        });
         body.put_u64(client.attached_at);
         body.put_u16(length);
         body.put_slice(name);
-        bodies.push(body);
+        bodies.push((body, kinds));
     }
-    let message = |body: Vec<u8>| {
+    let message = |(body, kinds): (Vec<u8>, Vec<u8>)| {
         let mut properties = PropertiesBuilder::default();
         properties.push(CLAIMS_OF, Value::Text(&cx.node_id));
+        properties.push(SESSIONS, Value::Bytes(&kinds));
         let mut message = Message::new(ADDRESS.into(), Kind::Bytes, Bytes::from(body));
         message.durable = false;
         message.properties = properties.finish();
         message
     };
     bodies.into_iter().map(message).collect()
-}
-
-/// The client is connected to another node: closes its connection here, and cancels a will that has a delay [MQTT-3.1.3-9].
-fn give_way(cx: &mut Context, client_id: &str, turn: &mut Turn<'_>) {
-    let sessions = &mut cx.state.client_sessions;
-    let id = sessions.of_client(client_id).map(|it| it.id);
-    let Some(session) = id.and_then(|id| sessions.get_mut(id)) else {
-        return;
-    };
-    let (id, holder, ends_at) = (session.id, session.connection, session.ends_at);
-    // The end of the session publishes the will whatever its delay.
-    let outlasts = session.expiry != SessionExpiry::AT_ONCE;
-    let cancelled = session.will.take_if(|it| outlasts && it.will.delay_s > 0);
-    if let Some(holder) = holder {
-        cx.send_event(holder, Event::TakenOver, turn);
-    } else if cancelled.is_some() {
-        let left = session.logged.then(|| session.left_record());
-        sessions.set_times(id, None, ends_at);
-        cx.commit(None, left.as_slice(), false, turn);
-    }
 }
 
 fn next_claim<'a>(body: &mut &'a [u8]) -> Option<(u64, &'a str)> {

@@ -2,12 +2,18 @@
 //! Another node of the cluster, as one cluster connection sees it.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
+use hind_model::message::Properties;
 use hind_model::message::properties::ROUTE_TO;
+use hind_model::time::Instant;
 
-use super::notification::{Announcement, Lifetime};
+use super::notification::{Announcement, MOVES_SESSIONS};
+
+/// How long MQTT sessions wait for a member whose link is down. A restart or a failover takes less.
+pub(crate) const GRACE: Duration = Duration::from_secs(10);
 
 /// Identifies a [`Member`] while the broker runs; never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -31,6 +37,14 @@ pub(crate) struct Member {
     pub balancing: MessageLoadBalancing,
     /// Whether its bridge is connected.
     pub is_connected: bool,
+    /// Since when it is not, until the outage has had all its effects.
+    pub down_since: Option<Instant>,
+    /// The outage has lasted longer than [`GRACE`].
+    pub is_overdue: bool,
+    /// An operator has declared it gone for good. It is removed when its messages have been routed anew.
+    pub is_forgotten: bool,
+    /// Whether it takes part in moving MQTT sessions, as of its last list; assumed until the first.
+    pub moves_sessions: bool,
     /// Whether it runs Hind, as of its last connection.
     pub is_hind: bool,
     /// Whether its list has begun on the current link. Earlier notifications are covered by the list.
@@ -39,7 +53,7 @@ pub(crate) struct Member {
     pub generation: u64,
     /// The last list that was complete. Bindings of earlier generations no longer exist.
     pub complete: u64,
-    /// The last generation that ended with an orderly stop.
+    /// The last generation that ended with an orderly stop, or with a long outage.
     pub stopped: Option<u64>,
     /// The number of its bindings.
     pub bindings: usize,
@@ -65,6 +79,10 @@ impl Member {
             queue,
             balancing,
             is_connected: false,
+            down_since: None,
+            is_overdue: false,
+            is_forgotten: false,
+            moves_sessions: true,
             is_hind: false,
             is_listening: false,
             generation: 0,
@@ -76,8 +94,9 @@ impl Member {
         }
     }
 
-    /// Begins a generation.
-    pub fn begin_list(&mut self) {
+    /// Begins a generation with the first message of a list.
+    pub fn begin_list(&mut self, first: &Properties) {
+        self.moves_sessions = first.get(MOVES_SESSIONS).is_some();
         self.generation += 1;
         self.confirmed = 0;
         self.is_listening = true;
@@ -86,9 +105,15 @@ impl Member {
 
     /// Whether the queue that it announced in this generation no longer exists.
     pub fn has_dropped(&self, announced: &Announcement, generation: u64) -> bool {
-        let is_own = announced.distance == 0;
-        let is_volatile = announced.lifetime.is_some_and(|it| it != Lifetime::Durable);
-        generation < self.complete || is_own && is_volatile && Some(generation) <= self.stopped
+        // The queues behind it outlast its restart.
+        let is_gone = announced.distance == 0 || self.is_overdue;
+        generation < self.complete
+            || is_gone && announced.is_volatile() && Some(generation) <= self.stopped
+    }
+
+    /// Whether its link is up, and has brought the complete list of its bindings.
+    pub fn is_listed(&self) -> bool {
+        self.is_connected && self.is_listening && self.complete == self.generation
     }
 
     /// Whether new anycast messages are shared with it.

@@ -6,6 +6,8 @@
 
 pub(crate) mod binding;
 pub(crate) mod client_ids;
+pub(crate) mod destination;
+mod dropping;
 pub(crate) mod feed;
 pub(crate) mod grouping;
 pub(crate) mod grouping_handler;
@@ -13,7 +15,9 @@ pub(crate) mod member;
 pub(crate) mod mqtt;
 pub(crate) mod mqtt_exchange;
 pub(crate) mod notification;
+mod outage;
 pub(crate) mod outbound;
+pub(crate) mod precedence;
 pub(crate) mod redistribution;
 pub(crate) mod registry;
 pub(crate) mod retained;
@@ -22,9 +26,10 @@ mod stored;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
-use hind_model::id::QueueId;
+use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
-use hind_model::ordered::OrderedMap;
+use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::time::Instant;
 
 use crate::storage::Level;
 use binding::RemoteBinding;
@@ -46,6 +51,12 @@ pub(crate) struct Cluster {
     pub mqtt: SharedMqtt,
     /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
     pub outbox: Vec<(Arc<str>, Arc<Message>)>,
+    /// The local queues that are announced as dropping, by address.
+    pub dropping: OrderedMap<AddressId, OrderedSet<QueueId>>,
+    /// When [`Cluster::expire_outages`] is due.
+    pub outage_due: Option<Instant>,
+    /// The nodes that an operator has just declared gone.
+    pub to_forget: Vec<Arc<str>>,
     /// The pass over all remote bindings that is in progress.
     pub review: Option<Review>,
     /// The other broker of the pair discards stored remote bindings.
@@ -71,6 +82,9 @@ impl Cluster {
             grouping: Grouping::default(),
             mqtt: SharedMqtt::default(),
             outbox: Vec::new(),
+            dropping: OrderedMap::new(),
+            outage_due: None,
+            to_forget: Vec::new(),
             review: None,
             is_peer_at_level_1: false,
         }

@@ -2,8 +2,9 @@
 //! How far each Hind member has been told of this node's MQTT connections and retained messages.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
-use hind_model::id::{ConnectionId, MessageId};
+use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::member::MemberId;
@@ -21,6 +22,28 @@ pub(crate) struct SharedMqtt {
     pub latest_claim: u64,
     /// While a will is being published: when its client connected, ms since 1970.
     pub will_made_at: Option<u64>,
+    /// The members' claims of client ids that have a persistent session here.
+    pub superseded: Vec<SessionClaim>,
+    /// The [precedence](super::precedence) of the local queues that have one, by name.
+    pub precedences: OrderedMap<Arc<str>, i64>,
+    /// The queues that a session has left, each with its client id.
+    pub retired: OrderedMap<QueueId, Arc<str>>,
+}
+
+impl SharedMqtt {
+    /// A time later than every claim that has arrived, whatever the clocks of the nodes.
+    pub fn time_after_claims(&self, wall: u64) -> u64 {
+        wall.max(self.latest_claim.saturating_add(1))
+    }
+}
+
+/// A client has connected to another node.
+#[derive(Debug)]
+pub(crate) struct SessionClaim {
+    pub client_id: Arc<str>,
+    /// That node, which gets the session; `None` after a clean start, which ends it.
+    pub node: Option<Arc<str>>,
+    pub time: u64,
 }
 
 /// One link to a Hind member. Each link begins with everything that this node knows.

@@ -11,6 +11,7 @@ use super::Cluster;
 use super::client_ids::CLAIMS_OF;
 use super::member::MemberId;
 use super::mqtt::{ADDRESS, Peer};
+use super::outage::FORGOTTEN;
 use super::retained::{RETAINED_AT, apply_retained};
 use crate::context::Context;
 use crate::paging::PageStore;
@@ -75,12 +76,14 @@ impl Cluster {
         if let Some(address) = message.properties.text(RETAINED_AT) {
             let unit = apply_retained(cx, address, message, turn);
             cx.commit(Some(from), &unit, true, turn);
+        } else if let Some(node) = message.properties.text(FORGOTTEN) {
+            self.to_forget.push(node.into());
         } else if let Some((node_id, body)) = message
             .properties
             .text(CLAIMS_OF)
             .zip(message.body.inline())
         {
-            self.apply_claims(cx, node_id, body, turn);
+            self.apply_claims(cx, node_id, (body, &message.properties), turn);
         }
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The properties of the notifications by which members learn of each other's queues and consumers.
 //!
-//! They are Artemis's. Its notifications do not state a queue's routing type or durability, so Hind adds two properties,
+//! They are Artemis's. Its notifications do not state a queue's routing type or durability, so Hind adds properties,
 //! which Artemis ignores.
 
 use std::sync::Arc;
@@ -22,6 +22,10 @@ pub(crate) const RESET: &str = "_AMQ_RESET_QUEUE_DATA";
 pub(crate) const RESET_COMPLETE: &str = "_AMQ_RESET_QUEUE_DATA_COMPLETE";
 const ANYCAST: &str = "_HIND_Anycast";
 const LIFETIME: &str = "_HIND_Lifetime";
+const PRECEDENCE: &str = "_HIND_Precedence";
+/// On the messages that begin and end a list: the node takes part in moving MQTT sessions.
+pub(crate) const MOVES_SESSIONS: &str = "_HIND_MovesSessions";
+const DROPPING: &str = "_HIND_Dropping";
 
 pub(crate) const BINDING_ADDED: &str = "BINDING_ADDED";
 pub(crate) const BINDING_UPDATED: &str = "BINDING_UPDATED";
@@ -64,6 +68,10 @@ pub(crate) struct Announcement {
     pub routing: Option<RoutingType>,
     /// `None` for an Artemis queue.
     pub lifetime: Option<Lifetime>,
+    /// Its address is full, and has the policy `DROP`.
+    pub is_dropping: bool,
+    /// Its [precedence](super::precedence) over other queues of the same routing name.
+    pub precedence: i64,
 }
 
 impl Announcement {
@@ -86,6 +94,8 @@ impl Announcement {
             distance: u32::try_from(number(DISTANCE)?).ok()?,
             routing: None,
             lifetime: lifetime.copied(),
+            is_dropping: properties.get(DROPPING).is_some(),
+            precedence: number(PRECEDENCE).unwrap_or(0),
         };
         announcement.routing = match properties.get(ANYCAST) {
             Some(Value::Boolean(true)) => Some(RoutingType::Anycast),
@@ -108,6 +118,21 @@ impl Announcement {
         self.cluster_name.get(..length).unwrap_or_default()
     }
 
+    /// Whether the queue ends with its consumers or its broker. Artemis does not say, but generates the names of such queues.
+    pub fn is_volatile(&self) -> bool {
+        let name = self.queue_name();
+        let by_name =
+            || name.starts_with("nonDurable.") || name.len() == UUID_LENGTH && ends_with_uuid(name);
+        self.lifetime
+            .map_or_else(by_name, |it| it != Lifetime::Durable)
+    }
+
+    /// Whether it is a Hind node's durable queue with the name of an MQTT subscription: `prefix` and its address.
+    pub fn is_durable_subscription_of(&self, prefix: &str) -> bool {
+        self.lifetime == Some(Lifetime::Durable)
+            && self.queue_name().strip_prefix(prefix) == Some(&self.address)
+    }
+
     /// Whether the queue belongs to a temporary destination.
     pub fn is_temporary(&self) -> bool {
         self.lifetime == Some(Lifetime::Temporary)
@@ -122,6 +147,12 @@ impl Announcement {
         }
         if let Some(lifetime) = self.lifetime {
             properties.push(LIFETIME, Value::Byte(lifetime as i8));
+        }
+        if self.precedence != 0 {
+            properties.push(PRECEDENCE, Value::Long(self.precedence));
+        }
+        if self.is_dropping {
+            properties.push(DROPPING, Value::Boolean(true));
         }
         properties
     }
@@ -149,4 +180,14 @@ impl Announcement {
     pub fn text_len(&self) -> usize {
         self.address.len() + self.cluster_name.len() + self.routing_name.len() + self.filter.len()
     }
+}
+
+/// Whether a name ends with a UUID.
+pub(crate) fn ends_with_uuid(name: &str) -> bool {
+    let is_in_place = |(place, byte): (usize, &u8)| match place {
+        8 | 13 | 18 | 23 => *byte == b'-',
+        _ => byte.is_ascii_hexdigit(),
+    };
+    let end = name.as_bytes().last_chunk::<UUID_LENGTH>();
+    end.is_some_and(|end| end.iter().enumerate().all(is_in_place))
 }

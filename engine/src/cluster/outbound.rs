@@ -20,8 +20,9 @@ use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
     Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CONSUMER_CREATED, Lifetime,
-    RESET, RESET_COMPLETE, TYPE,
+    MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
 };
+use super::precedence::{STAGING, allows_moves};
 use crate::context::Context;
 use crate::paging::PageStore;
 use crate::queue::Queue;
@@ -77,7 +78,11 @@ impl Cluster {
         if self.feeds.is_empty() {
             return None;
         }
-        let queue = cx.state.queues.get(id);
+        let queue = cx
+            .state
+            .queues
+            .get(id)
+            .filter(|it| !it.name().starts_with(STAGING));
         let queue = queue.filter(|queue| is_announced(&cx.settings, queue.address_name()))?;
         let lifetime = match cx.state.addresses.get(queue.address_id())?.record.temporary {
             _ if queue.is_durable() => Lifetime::Durable,
@@ -93,6 +98,9 @@ impl Cluster {
             distance: 0,
             routing: Some(queue.routing()),
             lifetime: Some(lifetime),
+            precedence: self.precedence_of(queue),
+            is_dropping: (self.dropping.get(&queue.address_id()))
+                .is_some_and(|it| it.contains(&id)),
         })
     }
 
@@ -368,6 +376,9 @@ fn send_mark(
 ) {
     let mut properties = PropertiesBuilder::default();
     properties.push(mark, Value::Boolean(true));
+    if allows_moves(&cx.settings) {
+        properties.push(MOVES_SESSIONS, Value::Boolean(true));
+    }
     let message = new_message(cx, properties, turn);
     Routed::in_memory(message, queue, false).enqueue(cx, pages, None, turn);
 }

@@ -2,6 +2,7 @@
 //! All remote bindings, indexed by id, by cluster name, and by address and routing name.
 
 use std::cell::Cell;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
@@ -75,6 +76,15 @@ impl RemoteBindings {
     /// The binding with the next higher id.
     pub fn next_after(&self, id: QueueId) -> Option<&RemoteBinding> {
         Some(self.by_id.after(id).next()?.1)
+    }
+
+    /// The nearest binding of each queue whose name begins with `prefix`.
+    pub fn named_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a RemoteBinding> {
+        let paths = self
+            .paths
+            .range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        let paths = paths.take_while(move |(name, _)| name.starts_with(prefix));
+        paths.filter_map(|(_, ids)| self.get(*ids.first()?))
     }
 
     /// The binding that a member has announced under this cluster name.

@@ -336,7 +336,7 @@ fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
 }
 
 /// Whether an address passes the `address` of a cluster connection: a list of prefixes, of which those after `!` exclude.
-fn is_within(filter: &str, address: &str) -> bool {
+pub(super) fn is_within(filter: &str, address: &str) -> bool {
     let prefixes = filter.split(',');
     let mut excluded = prefixes.clone().filter_map(|it| it.strip_prefix('!'));
     let mut included = prefixes.filter(|it| !it.starts_with('!')).peekable();

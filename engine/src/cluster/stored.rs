@@ -53,6 +53,7 @@ impl Cluster {
                 cluster_name: announced.cluster_name,
                 routing_name: announced.routing_name,
                 filter: announced.filter,
+                precedence: announced.precedence,
             })
         });
         let stored = cx.state.remote_bindings().get(id);
@@ -87,6 +88,8 @@ impl Cluster {
             distance: record.distance,
             routing: record.routing,
             lifetime: record.is_durable.then_some(Lifetime::Durable),
+            is_dropping: false,
+            precedence: record.precedence,
         };
         let mut members = self.members.iter_mut();
         let (member_id, member) = members.find(|(_, it)| it.queue_name == record.member)?;

@@ -17,7 +17,7 @@ const SHARED_TO_STOP: u64 = 11;
 impl Context {
     /// Whether the address or the broker has reached its memory limit.
     pub(crate) fn is_full(&self, address: &Address) -> bool {
-        address.has_reached_limit() || self.is_globally_full()
+        address.is_full() || self.is_globally_full()
     }
 
     /// Whether the broker has reached `global-max-size` or `global-max-messages`.
@@ -38,7 +38,8 @@ impl Context {
 
     /// Whether a paging address has enough free memory to stop paging once its pages are read.
     pub(crate) fn may_stop_paging(&self, address: &Address) -> bool {
-        !address.has_reached_limit() && !self.has_reached_share(address.memory, SHARED_TO_STOP)
+        let has_share = || self.has_reached_share(address.memory, SHARED_TO_STOP);
+        !(address.has_reached_limit() || address.pages_by_policy() && has_share())
     }
 
     fn has_reached_share(&self, own: Ledger, shared: u64) -> bool {

@@ -74,6 +74,8 @@ pub(crate) struct Context {
     pub to_depage: OrderedSet<QueueId>,
     /// Expired messages that are still to be moved to their expiry address.
     pub expired: VecDeque<(QueueId, MessageId)>,
+    /// For each queue of an arriving MQTT session, the queue that takes its new messages meanwhile.
+    pub staging: OrderedMap<QueueId, QueueId>,
     /// Denied permissions that are still to be notified: user, permission and address.
     pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
     /// Logins: each session that opens, and each rejected client.
@@ -124,6 +126,7 @@ impl Context {
             dirty: OrderedSet::new(),
             to_depage: OrderedSet::new(),
             expired: VecDeque::new(),
+            staging: OrderedMap::new(),
             denied: Vec::new(),
             denials: Denials::default(),
             authentications: Checks::default(),
@@ -251,7 +254,14 @@ impl Context {
         let event = match (result, ticket) {
             (Ok(()), None) => return,
             (Ok(()), Some(ticket)) => Event::Done(ticket),
-            (Err(refusal), ticket) => Event::Refused(ticket, refusal),
+            (Err(refusal), ticket) => {
+                if let Some(client) = self.clients.get_mut(to) {
+                    client
+                        .first_refusal
+                        .get_or_insert_with(|| refusal.clone().into());
+                }
+                Event::Refused(ticket, refusal)
+            }
         };
         self.send_event(to, event, turn);
     }

@@ -99,7 +99,7 @@ impl StoredSubscription {
 /// Makes a temporary queue durable, because a persistent subscription has joined it. Only later messages are
 /// journalled. Earlier ones were for other subscribers and last until the broker stops, in memory or in the existing
 /// pages, which are closed.
-pub(super) fn make_queue_durable(
+pub(crate) fn make_queue_durable(
     router: &mut Router<'_>,
     from: ConnectionId,
     id: QueueId,

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
+use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_message;
+use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
@@ -199,33 +201,34 @@ fn move_undelivered(
     let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
     let settings = undelivered_settings(router.cx, queue, &original, cause);
     let expired = (cause == Cause::Expired).then_some(turn.now.wall);
-    let mut copy = copy_of(&original, Some(queue.name()), expired);
+    let origins = router.cluster.origins(queue, &original);
+    let target = router.undelivered_target(&settings, &original, &from_address, cause, turn);
+    let (mut unit, mut copies) = (Unit::new(), Vec::new());
+    for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
+        let copy = with_reason(copy_of(&original, origin.as_deref(), expired), reason);
+        copies.push(router.route_copy(copy, *target, name.clone(), turn));
+    }
+    copies.iter().for_each(|it| it.records(&mut unit));
+    let why = cause.departure();
+    remove_message(router.cx, queue_id, message, why, &mut unit, turn);
+    router.cx.commit(from, &unit, true, turn);
+    let is_copied = copies.iter().any(Routed::reaches_a_queue);
+    for routed in copies {
+        routed.enqueue(router.cx, router.pages, from, turn);
+    }
+    Some(match target {
+        Some((_, name)) if is_copied => Fate::Copied(name),
+        _ => Fate::Dropped(cause.address(&settings).map(Arc::from)),
+    })
+}
+
+fn with_reason(mut copy: Message, reason: Option<&str>) -> Message {
     if let Some(reason) = reason {
         let mut properties = copy.properties.without(&[DELIVERY_FAILURE_CAUSE]);
         properties.push(DELIVERY_FAILURE_CAUSE, Value::Text(reason));
         copy.properties = properties.finish();
     }
-    let routed = router
-        .undelivered_target(&settings, &original, &from_address, cause, turn)
-        .map(|(target, name)| (router.route_copy(copy, target, name.clone(), turn), name));
-    let mut unit = Unit::new();
-    if let Some((routed, _)) = &routed {
-        routed.records(&mut unit);
-    }
-    let why = cause.departure();
-    remove_message(router.cx, queue_id, message, why, &mut unit, turn);
-    router.cx.commit(from, &unit, true, turn);
-    let Some((routed, name)) = routed else {
-        let named = cause.address(&settings);
-        return Some(Fate::Dropped(named.map(Arc::from)));
-    };
-    let reached = routed.reaches_a_queue();
-    routed.enqueue(router.cx, router.pages, from, turn);
-    Some(if reached {
-        Fate::Copied(name)
-    } else {
-        Fate::Dropped(Some(name))
-    })
+    copy
 }
 
 fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSettings>> {

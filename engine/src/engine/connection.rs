@@ -195,6 +195,7 @@ impl Engine {
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
         self.bridges.shut_down();
+        self.roaming.shut_down();
         self.scale_downs.shut_down(&self.cx, turn);
         let clients = self.cx.clients.keys();
         turn.events

@@ -73,6 +73,9 @@ impl Engine {
             };
             cx.dirty.remove(&id);
             self.next_to_dispatch = QueueId(id.0 + 1);
+            if let Some(client_id) = self.cluster.mqtt.retired.get(&id) {
+                self.roaming.note_change(client_id, turn.now.monotonic);
+            }
             dispatch_from(&mut router!(self), id, turn);
         }
         self.next_to_dispatch = QueueId(0);

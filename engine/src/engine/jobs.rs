@@ -118,6 +118,14 @@ const JOBS: &[Job] = &[
                 .expire_groups(&mut engine.cx, &mut engine.pages, turn)
         },
     },
+    // Cluster members whose link stays down.
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, _| engine.cluster.outage_due,
+        run: |engine, turn| {
+            (engine.cluster).expire_outages(&engine.cx.settings, turn.now.monotonic)
+        },
+    },
     // `redistribution-delay`
     Job {
         trigger: Trigger::Timer,
@@ -269,6 +277,12 @@ const JOBS: &[Job] = &[
                 .review_queues(&mut engine.cx, &engine.deployment, turn)
         },
     },
+    // MQTT sessions that move between nodes.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.roaming.has_work(&engine.cluster)),
+        deadline: |engine, now| engine.roaming.deadline(&engine.cluster, now),
+        run: Engine::continue_roaming,
+    },
     // MQTT client ids and retained messages for cluster members.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.cluster.has_mqtt_to_share(&engine.cx.state)),
@@ -305,7 +319,11 @@ const JOBS: &[Job] = &[
     },
     // Scale-down: this node's own, and the messages for members that have scaled down.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.scale_downs.has_work(&engine.bridges)),
+        trigger: Trigger::EndOfTurn(|engine| {
+            engine
+                .scale_downs
+                .has_work(&engine.bridges, &engine.cluster)
+        }),
         deadline: |engine, now| engine.scale_downs.deadline(now),
         run: Engine::continue_scale_downs,
     },
@@ -345,6 +363,14 @@ const JOBS: &[Job] = &[
         trigger: Trigger::EndOfTurn(|_| true),
         deadline: |_, _| None,
         run: |engine, turn| engine.pages.finish_pages(&mut engine.cx, turn),
+    },
+    // Queues that cluster members take to be full.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| !engine.cluster.dropping.is_empty()),
+        deadline: |_, _| None,
+        run: |engine, turn| {
+            (engine.cluster).review_dropping(&mut engine.cx, &mut engine.pages, turn)
+        },
     },
     // Blocked producers.
     Job {

@@ -38,13 +38,20 @@ impl Engine {
 
     /// Takes messages and runs the bridges again after a scale-down has ended.
     pub fn resume_after_scale_down(&mut self, turn: &mut Turn<'_>) {
+        self.roaming.is_leaving = false;
         self.scale_downs
             .resume(&mut router!(self), &mut self.bridges, turn);
     }
 
     pub(super) fn continue_scale_downs(&mut self, turn: &mut Turn<'_>) {
+        for node in std::mem::take(&mut self.cluster.to_forget) {
+            if !self.cluster.reaches_node(&node) {
+                self.scale_downs.forget(&mut router!(self), &node, turn);
+                self.management.request_of_node(NodeRequest::Forget(node));
+            }
+        }
         let mut stuck = Vec::new();
-        let subsystems = (&mut router!(self), &mut self.bridges);
+        let subsystems = (&mut router!(self), &mut self.bridges, &mut self.roaming);
         if let Some(end) = self.scale_downs.proceed(subsystems, &mut stuck, turn) {
             self.management
                 .request_of_node(NodeRequest::ScaledDown(end));

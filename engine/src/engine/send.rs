@@ -6,14 +6,14 @@ use std::sync::Arc;
 use hind_model::address::settings::DiskFullPolicy;
 use hind_model::command::{Command, Send};
 use hind_model::event::{Block, Event, Refusal};
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::terminus::{Tag, TerminusCommand};
 
 use super::Engine;
 use crate::cluster::mqtt_exchange::is_shared_mqtt;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
-use crate::flow_control::address_full::note_dropped;
+use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::flow_control::refusal_without_replica;
 use crate::management::{Close, Executed};
 use crate::routing::cluster::groups::{Admission, await_decision};
@@ -183,13 +183,12 @@ impl Engine {
             match self.large.take_upload(&mut self.cx, from, upload)? {
                 Some(body) => Arc::make_mut(&mut send.message).body = body,
                 // The upload was dropped on arrival.
-                None => return Ok(()),
+                None if !forwarded::is_bridged(&send.message) => return Ok(()),
+                None => return Err(Refusal::AddressFull(send.message.address.clone())),
             }
         }
         if is_shared_mqtt(&self.cx, from, session, &send.message) {
-            self.cluster
-                .apply_shared_mqtt(&mut self.cx, from, &send.message, turn);
-            return Ok(());
+            return self.apply_shared_mqtt((from, session), &send.message, turn);
         }
         let (router, transactions) = (&mut router!(self), &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {
@@ -215,28 +214,37 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let target = router!(self).target(from, session, &send, turn);
-        let Some(target) = target.ok().filter(|_| self.has_transaction_of(from, &send)) else {
+        // Without an address the policy is `BLOCK`.
+        let address = match is_cluster_link(&self.cx, from) {
+            true => Ok(AddressId::default()),
+            false => router!(self)
+                .target(from, session, &send, turn)
+                .map(|it| it.address),
+        };
+        let Some(address) = address
+            .ok()
+            .filter(|_| self.has_transaction_of(from, &send))
+        else {
             // The normal path produces the refusal for the other cause.
             return self.send_to_address(from, session, send, turn);
         };
         let Self { cx, flow, .. } = self;
-        match flow.policy_for_send_in_flight(&cx.state, target.address) {
+        match flow.policy_for_send_in_flight(&cx.state, address) {
             DiskFullPolicy::Block => {
                 let result = self.send_to_address(from, session, send, turn);
                 let Self { cx, flow, .. } = self;
                 turn.events.extend(cx.blocks.begin(from, Block::DiskFull));
-                flow.note_blocked_by_disk(&cx.state, target.address, turn);
+                flow.note_blocked_by_disk(&cx.state, address, turn);
                 result
             }
-            DiskFullPolicy::Fail => {
+            DiskFullPolicy::Drop if !forwarded::is_bridged(&send.message) => {
+                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
+                note_dropped(&mut self.cx, address, None, turn);
+                Ok(())
+            }
+            DiskFullPolicy::Fail | DiskFullPolicy::Drop => {
                 let refusal = Refusal::AddressFull(send.message.address.clone());
                 Err(self.discard_send(from, &send, refusal, turn))
-            }
-            DiskFullPolicy::Drop => {
-                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
-                note_dropped(&mut self.cx, target.address, None, turn);
-                Ok(())
             }
         }
     }
@@ -259,6 +267,12 @@ impl Engine {
         if send.upload.is_some() {
             self.large.abort_upload_of(&mut self.cx, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
+        }
+        // A cluster bridge and a scale-down, of Artemis too, begin with a request. A Core bridge makes none.
+        if self.cx.is_member(from, session)
+            && let Some(client) = self.cx.clients.get_mut(from)
+        {
+            client.is_cluster_link = true;
         }
         let Some(executed) = self
             .management

@@ -38,6 +38,7 @@ impl FlowControl {
         if message.original.is_some()
             && let Some(address) = cx.state.addresses.get(id)
             && address.exceeds_reject_threshold()
+            && !is_cluster_link(cx, from)
         {
             return Err(full(address));
         }
@@ -59,11 +60,14 @@ impl FlowControl {
         let Some(address) = cx.state.addresses.get(id) else {
             return Ok(Verdict::Accept);
         };
-        if address.shut {
-            self.block(cx, from, id, turn);
-            return Ok(Verdict::Accept);
-        }
-        match admission_of(cx, pages, address) {
+        let admission = match address.shut {
+            true => Admission::Block,
+            false => admission_of(cx, pages, address),
+        };
+        match admission {
+            Admission::Accept if !address.pages_by_policy() => {}
+            Admission::Accept => pages.wait_for_pages(cx, from, id, turn),
+            _ if is_cluster_link(cx, from) => pages.wait_for_pages(cx, from, id, turn),
             Admission::Refuse => return Err(full(address)),
             Admission::Drop => {
                 let fill = cx.fill(id);
@@ -71,12 +75,6 @@ impl FlowControl {
                 return Ok(Verdict::Drop);
             }
             Admission::Block => self.block(cx, from, id, turn),
-            Admission::Accept
-                if address.settings.address_full_policy == AddressFullPolicy::Page =>
-            {
-                pages.wait_for_pages(cx, from, id, turn)
-            }
-            Admission::Accept => {}
         }
         Ok(Verdict::Accept)
     }
@@ -178,6 +176,12 @@ impl FlowControl {
         }
         self.grant_waiting_credit(cx, pages, &block, turn);
     }
+}
+
+/// Whether the connection brings messages that another node has already accepted. No policy of an address applies to those:
+/// one that dropped them would lose them, and one that held them up would hold up all other addresses too.
+pub(crate) fn is_cluster_link(cx: &Context, from: ConnectionId) -> bool {
+    cx.clients.get(from).is_some_and(|it| it.is_cluster_link)
 }
 
 /// Counts a dropped message, and logs the first of an address.

@@ -11,6 +11,7 @@ use hind_model::id::{ConnectionId, SessionId, Ticket};
 use hind_model::ordered::OrderedMap;
 
 use super::FlowControl;
+use super::address_full::is_cluster_link;
 use super::no_replica::must_block;
 use crate::context::Context;
 use crate::paging::PageStore;
@@ -147,9 +148,10 @@ impl FlowControl {
     ) -> Result<Option<Block>, Refusal> {
         let (name, _) = split_fqqn(&request.address);
         let settings = cx.settings_for(name);
+        let is_link = is_cluster_link(cx, from);
         // An operator must be able to inspect and purge the queues that fill the disk.
         if self.disk_full.is_some() && name != &*cx.settings.management.address {
-            match settings.disk_full_policy {
+            match settings.disk_full_policy.filter(|_| !is_link) {
                 None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
                 Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),
                 Some(DiskFullPolicy::Drop) => {}
@@ -158,7 +160,7 @@ impl FlowControl {
         if must_block(cx, from) {
             return Ok(Some(Block::NoReplica));
         }
-        let Some(address) = cx.state.addresses.named(name) else {
+        let Some(address) = cx.state.addresses.named(name).filter(|_| !is_link) else {
             return Ok(None);
         };
         let waits = match settings.address_full_policy {

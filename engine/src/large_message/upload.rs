@@ -7,13 +7,13 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::DiskFullPolicy;
 use hind_model::command::{Send, UploadCommand};
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{ConnectionId, LargeId, SessionId, Ticket, UploadId};
+use hind_model::id::{AddressId, ConnectionId, LargeId, SessionId, Ticket, UploadId};
 use hind_model::message::{Body, Kind, Message};
 
 use super::LargeMessages;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::note_dropped;
+use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::paging::PageStore;
 use crate::routing::Router;
 use crate::session::transfer::{Stage, Upload};
@@ -77,6 +77,7 @@ impl LargeMessages {
     ) -> Result<(), Refusal> {
         // Checked first, so that a client does not send gigabytes only to be refused.
         let address = match router.cx.is_member(from, session) {
+            _ if is_cluster_link(router.cx, from) => AddressId::default(),
             // Its message may name queues, and then needs neither an address nor an auto-created queue.
             true => router
                 .cx

@@ -86,6 +86,9 @@ pub struct ScaleDownEnd {
 /// A management request that the node or the host carries out, not the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NodeRequest {
+    /// Remove the node with this id from the topology.
+    #[doc(hidden)]
+    Forget(Arc<str>),
     /// Start the acceptor of this name.
     StartAcceptor(Arc<str>),
     /// Stop the acceptor of this name and close its connections.

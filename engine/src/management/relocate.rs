@@ -48,7 +48,7 @@ impl Subject {
         to: QueueId,
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
-        let copy = copy_with_origin(&router.cx.state, self, turn.now.wall);
+        let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = route_to_queue(router, flow, copy, to, None, turn)?;
         let departure = Some(Departure::Acknowledged);
         Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
@@ -70,7 +70,7 @@ impl Subject {
             let message = &*entry.message;
             if message.original.is_some() && message.expiration != 0 {
                 // AMQP removes the sender's expiry time only from a message that names its origin.
-                return copy_with_origin(&router.cx.state, self, turn.now.wall);
+                return copy_with_origin(router, self, turn.now.wall);
             }
             Some(Message {
                 expiration: 0,
@@ -94,11 +94,13 @@ impl Subject {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let Some((address, origin, routing)) = origin_queue(router.cx, self) else {
-            return Ok(false);
+            let routed = self.route_to_remote_origin(router, turn);
+            let departure = Some(Departure::Acknowledged);
+            return Ok(self.put_copy(router.cx, router.pages, routed, departure, turn));
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
         let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
-        let copy = copy_with_origin(&router.cx.state, self, turn.now.wall);
+        let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = match copy {
             // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
             Some(copy) if is_named_as_address => {
@@ -109,6 +111,22 @@ impl Subject {
         };
         let departure = Some(Departure::Acknowledged);
         Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
+    }
+
+    /// Routes a copy to the queue that the message came from, if another node has it.
+    fn route_to_remote_origin(
+        self,
+        router: &mut Router<'_>,
+        turn: &mut Turn<'_>,
+    ) -> Option<Routed> {
+        let named = &entry_of(&router.cx.state, self)?.1.message.properties;
+        let address = split_fqqn(named.text(properties::ORIGINAL_ADDRESS)?)
+            .0
+            .into();
+        let binding =
+            (router.cluster).remote_queue(&address, named.text(properties::ORIGINAL_QUEUE)?)?;
+        let copy = copy_with_origin(router, self, turn.now.wall)?;
+        Routed::to_binding(router, &Message { address, ..copy }, binding, turn)
     }
 
     /// Gives a message another priority, behind the messages that have it already. A stored message cannot change, so it is
@@ -267,9 +285,10 @@ fn origin_queue(cx: &Context, subject: Subject) -> Option<(Arc<str>, &Queue, Opt
 }
 
 /// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.
-fn copy_with_origin(state: &State, subject: Subject, wall: u64) -> Option<Message> {
-    let (queue, entry) = entry_of(state, subject)?;
-    let mut copy = copy_of(&entry.message, Some(queue.name()), None);
+fn copy_with_origin(router: &Router<'_>, subject: Subject, wall: u64) -> Option<Message> {
+    let (queue, entry) = entry_of(&router.cx.state, subject)?;
+    let origins = router.cluster.origins(queue, &entry.message);
+    let mut copy = copy_of(&entry.message, origins.first()?.as_deref(), None);
     let names = [properties::DUPLICATE_ID, properties::SCHEDULED_DELIVERY];
     let mut kept = copy.properties.without(&names);
     for name in names {

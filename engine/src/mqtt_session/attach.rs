@@ -100,7 +100,7 @@ impl MqttSessions {
         }
     }
 
-    pub(super) fn attach(
+    pub(crate) fn attach(
         &mut self,
         router: &mut Router<'_>,
         flow: &mut FlowControl,
@@ -128,12 +128,12 @@ impl MqttSessions {
             };
             return self.wait_for_end(router.cx, id, connect, turn);
         }
-        let ticket = attach.ticket;
+        let (ticket, is_clean) = (attach.ticket, attach.clean);
         match try_attach(router, flow, from, session, attach, turn) {
             Ok(attached) => {
                 router
                     .cluster
-                    .claim_client_id(router.cx, router.pages, from, turn);
+                    .claim_client_id(router.cx, router.pages, (from, is_clean), turn);
                 let event = Event::Attached(ticket, Box::new(attached));
                 router.cx.send_event(from, event, turn);
             }
@@ -327,7 +327,7 @@ fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>)
 }
 
 /// Publishes a session's will and ends the session, each if it is due.
-fn run_session_timers(
+pub(crate) fn run_session_timers(
     router: &mut Router<'_>,
     flow: &mut FlowControl,
     id: ClientSessionId,

@@ -273,7 +273,8 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
         };
         return Some((Purpose::Due, place));
     }
-    if (queue.consumers().is_empty() || queue.is_suspended()) && !queue.is_redistributing() {
+    let is_unread = queue.consumers().is_empty() && !queue.is_handed_over();
+    if (is_unread || queue.is_suspended()) && !queue.is_redistributing() {
         return None;
     }
     if may_depage(cx, id, Purpose::Next) && !has_prefetched(&cx.state, id) {

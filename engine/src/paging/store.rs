@@ -4,7 +4,6 @@
 //! A paged message is in the journal like any other, but stays in memory only until it is written to its page file. Once that
 //! file is synced, the journal drops the message.
 
-use hind_model::address::settings::AddressFullPolicy;
 use hind_model::event::Block;
 use hind_model::id::{AddressId, ConnectionId, PageId};
 use hind_model::ordered::OrderedSet;
@@ -323,11 +322,20 @@ impl PageStore {
 }
 
 /// Reserves a place in a page for the address's next message, if the address is paging or has to start.
-pub(crate) fn page_for(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) -> Option<PagePlace> {
+/// A message that `is_moved` from another node is paged by a full address of any policy.
+pub(crate) fn page_for(
+    cx: &mut Context,
+    id: AddressId,
+    is_moved: bool,
+    turn: &mut Turn<'_>,
+) -> Option<PagePlace> {
     let address = cx.state.addresses.get(id)?;
     if !address.paging.active {
-        let pages = address.settings.address_full_policy == AddressFullPolicy::Page;
-        if !pages || !cx.begins_to_page(address) {
+        let begins = match address.pages_by_policy() {
+            true => cx.begins_to_page(address),
+            false => is_moved && cx.is_full(address),
+        };
+        if !begins {
             return None;
         }
         let notice = Notice::PagingStarted {

@@ -79,7 +79,10 @@ impl Queue {
 
     /// Whether [`Queue::dispatch`] has anything to do for a new message.
     pub(crate) fn needs_dispatch(&self) -> bool {
-        !self.consumers.is_empty() || self.replaces_messages() || self.has_redistributor()
+        !self.consumers.is_empty()
+            || self.replaces_messages()
+            || self.has_redistributor()
+            || self.is_handed_over
     }
 
     fn replaces_messages(&self) -> bool {

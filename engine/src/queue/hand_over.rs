@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A queue whose messages are being handed to another node: nothing may hold one of them back.
 
+use std::sync::Arc;
+
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::id::MessageId;
+use hind_model::message::Message;
 
 use super::{Place, Queue};
 
@@ -27,6 +30,14 @@ impl Queue {
         self.is_handed_over = false;
         self.options = QueueOptions::from_record(&self.record.options);
         self.apply_options();
+    }
+
+    /// The oldest message in any state; `None` while older ones may have to be read from pages.
+    pub(crate) fn oldest(&self) -> Option<Arc<Message>> {
+        self.entries()
+            .next()
+            .filter(|(id, _)| !self.cursor.after.contains(id))
+            .map(|(_, entry)| entry.message.clone())
     }
 
     /// The time up to which scheduled messages are due at `wall`, ms since 1970.

@@ -40,6 +40,16 @@ impl Queue {
         }
     }
 
+    /// The message that this one would replace.
+    pub(crate) fn last_value_of(&self, message: &Message) -> Option<&Message> {
+        let id = self
+            .values
+            .as_ref()?
+            .newest
+            .get(&*self.value_of(message)?)?;
+        Some(&self.entries.get(*id)?.message)
+    }
+
     /// Records a message that has become ready. It replaces the previous one, unless it was itself replaced in the
     /// meantime.
     pub(super) fn track_value(&mut self, id: MessageId) {

@@ -21,8 +21,8 @@ use crate::turn::{Turn, Unit};
 /// The records that remember the message's id, to be committed with it; none if it has no id. `None`: it is a duplicate.
 ///
 /// # Errors
-/// The id is too long, or the session is unknown.
-pub(super) fn remember(
+/// The id is too long, the session is unknown, or an earlier message of a Hind bridge was refused on this connection.
+pub(crate) fn remember(
     cx: &mut Context,
     from: ConnectionId,
     session: SessionId,
@@ -33,7 +33,8 @@ pub(super) fn remember(
     let Some(Value::Bytes(id)) = message.properties.get(BRIDGE_DUPLICATE_ID) else {
         return Ok(Some(unit));
     };
-    let session = cx.session_mut(from, session);
+    let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
+    let session = client.sessions.get_mut(&session);
     let session = session.ok_or(Refusal::Unknown("session"))?;
     // An Artemis node has one bridge to this node for all addresses of the cluster.
     let address = || {
@@ -42,6 +43,9 @@ pub(super) fn remember(
     };
     let (stream, id) = Stream::of(id, address)
         .ok_or(Refusal::LimitReached("length of a bridge's duplicate id"))?;
+    if let (Stream::Hind(_), Some(refusal)) = (&stream, &client.first_refusal) {
+        return Err(Refusal::clone(refusal));
+    }
     let cache = match session.bridge_stream.as_deref() {
         Some((last, cache)) if *last == stream => Arc::clone(cache),
         _ => {

@@ -12,7 +12,7 @@ use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::properties::{
-    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, ROUTE_TO, ROUTED_ANYCAST, SCALE_DOWN_TO,
+    ACKNOWLEDGE_ON, BRIDGE_DUPLICATE_ID, BRIDGED, MOVED, ROUTE_TO, ROUTED_ANYCAST, SCALE_DOWN_TO,
     is_forwarding_header,
 };
 use hind_model::message::{Message, PropertiesBuilder, Value};
@@ -23,11 +23,12 @@ use super::cluster::relay::{relay, relayed_from};
 use super::named::{Named, ids_in, reaches};
 use super::target::check_sender;
 use super::undelivered::{Cause, copy_of};
-use super::{Router, Target, bridge_id};
+use super::{Router, Target, bridge_id, bridged};
 use crate::address::full_policy::Verdict;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
+use crate::flow_control::address_full::{drops, is_cluster_link};
 use crate::notice::Notice;
 use crate::state::State;
 use crate::turn::{Turn, Unit};
@@ -36,6 +37,12 @@ use crate::turn::{Turn, Unit};
 #[inline]
 pub(crate) fn has_headers(message: &Message) -> bool {
     message.properties.has_name(is_forwarding_header)
+}
+
+/// Whether a bridge has sent the message, and keeps it if it is refused.
+pub(crate) fn is_bridged(message: &Message) -> bool {
+    let marks = [BRIDGE_DUPLICATE_ID, BRIDGED].map(str::as_bytes);
+    message.properties.has_name(|name| marks.contains(&name))
 }
 
 /// Checks, routes and stores a message that [`has_headers`] and is not part of a transaction. The reply to a duplicate waits
@@ -54,6 +61,15 @@ pub(crate) fn receive(
         cx.wait_for_everything(from, turn);
         return Ok(());
     };
+    let cx = &*router.cx;
+    let has_name = |name| send.message.properties.get(name).is_some();
+    if !is_cluster_link(cx, from)
+        && is_bridged(&send.message)
+        && !has_name(ROUTE_TO)
+        && !has_name(SCALE_DOWN_TO)
+    {
+        bridged::check(router, &send)?;
+    }
     if !cx.acts_as_member(from, session) {
         restrict(&cx.state, &mut send.message, true);
         return router.send_with(flow, from, session, send, unit, turn);
@@ -67,7 +83,7 @@ pub(crate) fn receive(
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
-        Resolved::Unsubscribed => {
+        Resolved::Unwanted => {
             router.cx.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
@@ -76,6 +92,10 @@ pub(crate) fn receive(
             return Ok(());
         }
     };
+    if drops(router.cx, router.pages, address) {
+        let named = ids_in(&send.message, ROUTE_TO).unwrap_or_default();
+        (router.cluster).announce_dropping(router.cx, router.pages, &named, turn);
+    }
     match flow.admit_message(router.cx, router.pages, from, &send.message, address, turn)? {
         Verdict::Drop => router.cx.commit(Some(from), &unit, true, turn),
         Verdict::Accept => {
@@ -155,8 +175,8 @@ fn set_headers(message: &mut Arc<Message>, named: Option<&[QueueId]>, keeps_id: 
 enum Resolved {
     /// The message names at least one queue that exists.
     Queues,
-    /// They were subscriptions or temporary queues, and have ended.
-    Unsubscribed,
+    /// They were subscriptions or temporary queues, and have ended. Or they have a newer last value.
+    Unwanted,
     /// An anycast queue is gone, and no other can take its place.
     Nowhere,
 }
@@ -176,6 +196,9 @@ fn resolve(
             router.cx.state.work.spend_each(count);
             named.retain(|id| routing_of(router.cx, router.cluster, message, *id).is_some());
             if named.len() == count && count > 0 {
+                if is_outdated(&router.cx.state, message, &named) {
+                    return Some(Resolved::Unwanted);
+                }
                 return Some(Resolved::Queues);
             }
             (named, false)
@@ -193,9 +216,21 @@ fn resolve(
     set_headers(&mut send.message, Some(&found), true);
     Some(match (found.is_empty(), needs_queue) {
         (false, _) => Resolved::Queues,
-        (true, false) => Resolved::Unsubscribed,
+        (true, false) => Resolved::Unwanted,
         (true, true) => Resolved::Nowhere,
     })
+}
+
+/// Whether a message has waited on another node while each of its queues here has got a newer last value.
+fn is_outdated(state: &State, message: &Message, queues: &[QueueId]) -> bool {
+    let is_newer = |current: &Message| match (current.timestamp, message.timestamp) {
+        // Without timestamps, a queue that scales down leaves the value here. A store-and-forward queue may bring a series.
+        (0, _) | (_, 0) => message.properties.get(ROUTED_ANYCAST).is_none(),
+        (here, moved) => here > moved,
+    };
+    let current = |id: &QueueId| state.queues.get(*id)?.last_value_of(message);
+    let has_newer = |id| current(id).is_some_and(is_newer);
+    queues.iter().all(has_newer) && message.properties.get(MOVED).is_some()
 }
 
 /// The routing type of the local or remote queue with this id, if the message's address reaches it. Artemis does not

@@ -4,7 +4,8 @@
 pub(crate) mod advisory;
 pub(crate) mod auto_delete;
 pub(crate) mod bindings;
-mod bridge_id;
+pub(crate) mod bridge_id;
+mod bridged;
 mod choose;
 pub(crate) mod cluster;
 mod create_queue;
@@ -37,14 +38,14 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
-use hind_model::message::{Message, properties};
+use hind_model::message::Message;
 
 use crate::address::divert::Diverts;
 use crate::address::full_policy::Verdict;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::{drops, note_dropped};
+use crate::flow_control::address_full::{drops, is_cluster_link, note_dropped};
 use crate::notice::Notice;
 use crate::paging::PageStore;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
@@ -53,7 +54,7 @@ use crate::turn::{Turn, Unit};
 use advisory::Advisories;
 use choose::overflows;
 use cluster::balance::Sent;
-use cluster::forward::{Forwards, route_forwards};
+use cluster::forward::{Forwards, route_forwards, scheduled_time};
 use cluster::groups::is_grouped;
 use deploy::Configured;
 use divert::Diverted;
@@ -98,6 +99,11 @@ impl RoutingState {
             retroactive: VecDeque::new(),
             configured: Configured::default(),
         }
+    }
+
+    /// Keeps the messages of its retroactive address from the queue that was created last.
+    pub(crate) fn cancel_retroactive_copy(&mut self, queue: QueueId) {
+        self.retroactive.pop_back_if(|it| it.queue == queue);
     }
 
     /// Whether [`Router::copy_retroactive`] has work.
@@ -296,17 +302,16 @@ impl Router<'_> {
         }
         let duplicate = duplicate_record(&self.cx.settings, own);
         let named = take_named(own).filter(|_| target.queue.is_none());
-        let scheduled = message.properties.get(properties::SCHEDULED_DELIVERY);
-        let scheduled = scheduled
-            .and_then(|at| at.as_integer())
-            .and_then(|at| u64::try_from(at).ok())
-            .unwrap_or(0);
+        let scheduled = scheduled_time(&message).unwrap_or(0);
+        let is_moved = (named.is_some() || !self.cluster.members.is_empty())
+            && from.is_some_and(|from| is_cluster_link(self.cx, from));
         let mut diverted = Diverted::default();
         let is_placed = named.is_some() || purpose == Purpose::Placement && target.queue.is_some();
         if !self.own.diverts.is_empty() && !is_placed {
             diverted = self.divert(&message, target, routing, from, turn);
         }
-        let overflows = purpose == Purpose::Send
+        let is_judged = purpose == Purpose::Send && !is_moved;
+        let mut overflows = is_judged
             && !diverted.exclusive
             && overflows(self.cx, self.pages, self.cluster, target, diverted.applies);
         let mut chosen = match (diverted.exclusive, &named) {
@@ -317,6 +322,7 @@ impl Router<'_> {
             (false, Some(_)) => Chosen::default(),
             (false, None) => self.choose(&message, target, routing, from, overflows, matches),
         };
+        chosen.is_moved = is_moved;
         let has_group = is_grouped(&self.cx.settings, &message);
         if (has_group || !self.cluster.bindings.is_empty()) && !diverted.exclusive {
             let sent = Sent {
@@ -325,6 +331,7 @@ impl Router<'_> {
                 routing,
                 from,
                 overflows,
+                is_judged,
             };
             let forwards = match (&named, purpose) {
                 (Some(named), _) => self
@@ -337,6 +344,7 @@ impl Router<'_> {
                 }
                 (None, _) => self.cluster.balance(self.cx, self.pages, sent, &mut chosen),
             };
+            overflows |= forwards.has_dropped;
             route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);
         }
         if overflows {
@@ -348,6 +356,7 @@ impl Router<'_> {
         } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
+        chosen.stage(self.cx);
         Routed {
             paged: chosen.take_paged(self.cx, turn),
             message,

@@ -29,7 +29,7 @@ const PORTION: usize = 1_024;
 /// The retroactive messages that a new queue is still to receive.
 #[derive(Debug)]
 pub(super) struct RetroactiveCopy {
-    queue: QueueId,
+    pub queue: QueueId,
     /// The diverted copies, oldest first.
     messages: VecDeque<Arc<Message>>,
 }

@@ -15,6 +15,7 @@ use crate::context::Context;
 use crate::queue::Queue;
 use crate::queue::tally::Departure;
 use crate::routed::Routed;
+use crate::settings::store_and_forward::is_store_and_forward;
 use crate::turn::Turn;
 
 /// Why a message is copied to another address.
@@ -155,7 +156,8 @@ pub(crate) fn undelivered_settings(
     cause: Cause,
 ) -> Arc<AddressSettings> {
     let sent_to = split_fqqn(&message.address).0;
-    if cause == Cause::Expired && *sent_to != **queue.address_name() {
+    let is_in_transit = is_store_and_forward(&cx.settings, queue.name());
+    if (cause == Cause::Expired || is_in_transit) && *sent_to != **queue.address_name() {
         let settings = cx.settings_for(sent_to);
         if cause.address(&settings).is_some() {
             return settings;

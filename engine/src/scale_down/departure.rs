@@ -22,6 +22,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::queue::Queue;
+use crate::roaming::SessionHandOver;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
@@ -50,6 +51,8 @@ enum Stage {
     Target,
     /// The clients to leave, and the Core bridges to finish.
     Clients,
+    /// The MQTT sessions to move.
+    Sessions,
     /// The target to create the queues after this one.
     Queues(QueueId),
     /// The target to prepare the XA branches; it has been asked for this one.
@@ -84,6 +87,7 @@ pub(super) struct Departure {
     /// Messages from members are no longer taken.
     pub is_closed: bool,
     drain: Option<Drain>,
+    sessions: Option<SessionHandOver>,
     dismissed: OrderedSet<ConnectionId>,
     moved: u64,
     branches: u64,
@@ -101,6 +105,10 @@ struct Progress {
     /// The link's lost connections: at the last look, and when a message last moved.
     losses: u32,
     losses_at_move: u32,
+    /// The number of queues that were left out, at the last look.
+    left_out: usize,
+    /// A queue was left out for a stall, and no message has moved since.
+    has_stalled: bool,
     logged: Instant,
 }
 
@@ -116,6 +124,7 @@ impl Departure {
             stops: false,
             is_closed: false,
             drain: None,
+            sessions: None,
             dismissed: OrderedSet::new(),
             moved: 0,
             branches: 0,
@@ -125,6 +134,8 @@ impl Departure {
                 chunk: 0,
                 losses: 0,
                 losses_at_move: 0,
+                left_out: 0,
+                has_stalled: false,
                 logged: now,
             },
             due: now,
@@ -160,7 +171,9 @@ impl Departure {
             self.dismiss_clients(parts, stuck, turn);
         }
         self.watch(parts.router.cx, turn);
+        self.pass_stalled_queue(parts, now);
         if let Some(reason) = self.failure(&parts.router.cx.settings, now) {
+            self.link.left_out.log(&parts.router.cx.state, turn);
             self.fail(reason, parts.dialer, turn);
         } else if self.link.state == LinkState::Down {
             self.connect(parts, now);
@@ -210,6 +223,10 @@ impl Departure {
             progress.at = now;
         }
         if moved > 0 {
+            (self.link.left_out.refusals, progress.has_stalled) = (0, false);
+        }
+        let left_out = self.link.left_out.len();
+        if std::mem::replace(&mut progress.left_out, left_out) != left_out || moved > 0 {
             progress.losses_at_move = self.link.losses;
         }
         if now.since(progress.logged) >= LOG_PERIOD && self.stage != Stage::Target {
@@ -220,8 +237,22 @@ impl Departure {
             drain.end(cx);
         }
         let is_lost = std::mem::replace(&mut progress.losses, self.link.losses) != self.link.losses;
-        if is_lost && !matches!(self.stage, Stage::Target | Stage::Clients) {
+        if is_lost && !matches!(self.stage, Stage::Target | Stage::Clients | Stage::Sessions) {
             self.stage = Stage::Queues(QueueId(0));
+        }
+    }
+
+    /// Leaves out a queue whose address blocks at the target. If the next one stalls too, the whole target is taken to be full.
+    fn pass_stalled_queue(&mut self, parts: &mut Parts<'_>, now: Instant) {
+        let is_stalled = now.since(self.progress.at) >= STALL && !self.progress.has_stalled;
+        let drain = self.drain.as_ref().filter(|_| is_stalled);
+        if let Some(queue) = drain.and_then(|it| parts.router.cx.state.queues.get(it.queue)) {
+            self.link
+                .left_out
+                .refused(Arc::clone(queue.name()), stall(), true);
+            (self.progress.at, self.progress.has_stalled) = (now, true);
+            self.link.hang_up(parts.dialer);
+            self.link.losses += 1;
         }
     }
 
@@ -240,9 +271,7 @@ impl Departure {
         {
             Some(last_error().to_owned())
         } else {
-            let seconds = STALL.as_secs();
-            (idle >= STALL)
-                .then(|| format!("the target has taken nothing for {seconds} s; it may be full"))
+            (idle >= STALL).then(stall)
         }
     }
 
@@ -293,17 +322,21 @@ impl Departure {
         if has_clients && is_late {
             stuck.extend(clients::clients(cx));
         } else if !has_clients && (!has_bridges || is_late) && cx.settlements.is_empty() {
-            self.stage = Stage::Queues(QueueId(0));
+            self.stage = Stage::Sessions;
         }
     }
 
     /// Orders a step, or moves to the next stage. Returns false if there is nothing to do for now.
     fn advance(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
+        if self.stage == Stage::Sessions && !self.move_sessions(parts, turn) {
+            return false;
+        }
         let (cx, start) = (&mut *parts.router.cx, IdPosition::default);
         cx.spend(1);
         self.stage = match self.stage.clone() {
             Stage::Target => self.found_target(cx, turn),
             Stage::Clients | Stage::Ended { .. } => return false,
+            Stage::Sessions => Stage::Queues(QueueId(0)),
             Stage::Queues(after) => self.create_queues(cx, after, turn),
             Stage::Branches(prepared) => self.prepare_branch(parts, prepared, turn),
             Stage::ProducerIds(at) => (self.send_ids(cx, at, false, turn))
@@ -345,10 +378,7 @@ impl Departure {
             },
             Stage::BridgeIds(at) => match self.send_ids(cx, at, true, turn) {
                 Some(at) => Stage::BridgeIds(at),
-                None => {
-                    self.link.begin(cx, Step::Announce, turn);
-                    Stage::Announcement
-                }
+                None => self.announce(parts, turn),
             },
             Stage::Announcement => self.complete(parts, turn),
         };
@@ -381,6 +411,20 @@ impl Departure {
         log(ScaleDownEvent::Connected { target, address }, turn);
         self.due = turn.now.monotonic;
         Stage::Clients
+    }
+
+    /// Returns whether the sessions have moved, or cannot.
+    fn move_sessions(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> bool {
+        let (target, now) = (Arc::clone(&self.target().node_id), turn.now.monotonic);
+        let sessions = self
+            .sessions
+            .get_or_insert_with(|| SessionHandOver::begin(parts.roaming, now));
+        let is_over = sessions.proceed(parts.roaming, &mut parts.router, &target, turn);
+        self.progress.at = sessions.progress_at;
+        if parts.router.cx.is_exhausted() {
+            self.due = now;
+        }
+        is_over
     }
 
     /// Empty durable queues are created too: a subscription must go on collecting messages.
@@ -449,7 +493,8 @@ impl Departure {
         let state = &parts.router.cx.state;
         let queue = state.queues.next_after(after)?;
         let id = queue.id();
-        let has_messages = state.message_count(id) > 0;
+        let has_messages =
+            state.message_count(id) > 0 && !self.link.left_out.contains(queue.name());
         if let Some(destination) = has_messages
             .then(|| self.destination(parts, queue))
             .flatten()
@@ -484,6 +529,21 @@ impl Departure {
         }
     }
 
+    /// A node that keeps a queue has not scaled down: the members must go on holding that queue's messages for it.
+    fn announce(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
+        let left_out = self.link.left_out.log(&parts.router.cx.state, turn);
+        if left_out > 0 {
+            self.fail(
+                format!("the target does not take {left_out} of the queues (HIND5503)"),
+                parts.dialer,
+                turn,
+            );
+            return self.stage.clone();
+        }
+        self.link.begin(parts.router.cx, Step::Announce, turn);
+        Stage::Announcement
+    }
+
     fn complete(&mut self, parts: &mut Parts<'_>, turn: &mut Turn<'_>) -> Stage {
         let state = &parts.router.cx.state;
         let durable = state.queues.by_id().filter(|it| it.is_durable());
@@ -512,6 +572,13 @@ fn redirect_backlog(state: &State, cluster: &Cluster) -> u64 {
     let members = cluster.members.values();
     let departed = members.filter(|it| stored::target_of(state, &it.node_id).is_some());
     departed.map(|it| state.message_count(it.queue)).sum()
+}
+
+fn stall() -> String {
+    format!(
+        "the target has taken nothing for {} s; it may be full",
+        STALL.as_secs()
+    )
 }
 
 fn log(event: ScaleDownEvent, turn: &mut Turn<'_>) {

@@ -15,7 +15,7 @@ use crate::turn::Turn;
 /// A queue that the link's machine consumes from.
 #[derive(Debug)]
 pub(super) struct Drain {
-    queue: QueueId,
+    pub queue: QueueId,
     /// The queue's count of acknowledged messages at the last look.
     acknowledged: u64,
     /// How many more messages are waited for, at most.

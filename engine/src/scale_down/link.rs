@@ -13,6 +13,7 @@ use hind_model::scale_down::{HandOver, Step};
 use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
 
+use super::left_out::LeftOut;
 use crate::bridge::Endpoint;
 use crate::context::Context;
 use crate::turn::Turn;
@@ -90,11 +91,12 @@ pub(super) struct TargetLink {
     /// The number of connections that have ended after the target had accepted them.
     pub losses: u32,
     pub last_error: Option<String>,
+    pub left_out: LeftOut,
 }
 
 impl TargetLink {
     /// A link whose first attempt begins at `start`.
-    pub const fn new(wanted: Option<Arc<str>>, start: Instant) -> Self {
+    pub fn new(wanted: Option<Arc<str>>, start: Instant) -> Self {
         Self {
             wanted,
             target: None,
@@ -106,6 +108,7 @@ impl TargetLink {
             is_misdirected: false,
             losses: 0,
             last_error: None,
+            left_out: LeftOut::default(),
         }
     }
 
@@ -179,6 +182,11 @@ impl TargetLink {
             }
             Report::Established { node_id, is_hind } => self.established(cx, node_id, is_hind),
             Report::StepDone => self.state = LinkState::Idle,
+            Report::QueueRefused {
+                queue,
+                reason,
+                is_final,
+            } => self.left_out.refused(queue, reason, is_final),
             _ => {}
         }
     }

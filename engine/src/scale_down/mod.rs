@@ -7,6 +7,8 @@
 mod clients;
 mod departure;
 mod drain;
+mod forget;
+mod left_out;
 mod link;
 mod redirect;
 mod steps;
@@ -25,10 +27,12 @@ use crate::bridge::{Bridges, Departed, Endpoint, announced};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::management::facts::ScaleDownEnd;
+use crate::roaming::Roaming;
 use crate::routing::Router;
 use crate::turn::Turn;
 pub(crate) use clients::has_clients;
 use departure::Departure;
+use forget::Forgetting;
 pub(crate) use link::Dialer;
 use link::TargetLink;
 use redirect::Redirect;
@@ -37,6 +41,7 @@ use redirect::Redirect;
 struct Parts<'a> {
     router: Router<'a>,
     bridges: &'a mut Bridges,
+    roaming: &'a mut Roaming,
     dialer: &'a mut Dialer,
 }
 
@@ -45,6 +50,7 @@ struct Parts<'a> {
 pub(crate) struct ScaleDowns {
     departure: Option<Box<Departure>>,
     redirects: Vec<Redirect>,
+    forgettings: Vec<Forgetting>,
     pub dialer: Dialer,
 }
 
@@ -97,8 +103,18 @@ impl ScaleDowns {
         self.departure.as_ref().is_some_and(|it| it.is_closed) && send.ticket.is_some()
     }
 
-    pub fn has_work(&self, bridges: &Bridges) -> bool {
-        self.is_departing() || !self.redirects.is_empty() || bridges.has_departed_members()
+    /// Begins to remove a node that an operator has declared gone. A redirect of its messages ends.
+    pub fn forget(&mut self, router: &mut Router<'_>, node: &str, turn: &mut Turn<'_>) {
+        self.forgettings
+            .extend(Forgetting::begin(router, node, turn));
+    }
+
+    pub fn has_work(&self, bridges: &Bridges, cluster: &Cluster) -> bool {
+        !cluster.to_forget.is_empty()
+            || !self.forgettings.is_empty()
+            || self.is_departing()
+            || !self.redirects.is_empty()
+            || bridges.has_departed_members()
     }
 
     /// When [`ScaleDowns::proceed`] is due even without an input.
@@ -106,14 +122,19 @@ impl ScaleDowns {
         let departure = self.departure.as_ref().and_then(|it| it.due());
         let redirects = self.redirects.iter().map(|it| it.due);
         let requests = self.dialer.has_requests().then_some(now.monotonic);
-        redirects.chain(departure).chain(requests).min()
+        let forgettings = self.forgettings.iter().map(|it| it.due);
+        redirects
+            .chain(forgettings)
+            .chain(departure)
+            .chain(requests)
+            .min()
     }
 
     /// Takes the next steps. Returns how this node's scale-down has ended, if it has just done so. `stuck` receives the clients
     /// that have not left in time.
     pub fn proceed(
         &mut self,
-        (router, bridges): (&mut Router<'_>, &mut Bridges),
+        (router, bridges, roaming): (&mut Router<'_>, &mut Bridges, &mut Roaming),
         stuck: &mut Vec<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Option<ScaleDownEnd> {
@@ -129,6 +150,7 @@ impl ScaleDowns {
         let mut parts = Parts {
             router: router.reborrow(),
             bridges,
+            roaming,
             dialer,
         };
         let is_over = |it: &mut Redirect| is_last_pass || !it.proceed(&mut parts, turn);
@@ -140,6 +162,8 @@ impl ScaleDowns {
                 stored::remove(parts.router.cx, node, turn);
             }
         }
+        self.forgettings
+            .retain_mut(|it| it.proceed(&mut parts.router, turn));
         self.departure.as_mut()?.proceed(&mut parts, stuck, turn)
     }
 
@@ -157,6 +181,7 @@ impl ScaleDowns {
 
     /// The broker stops serving. After a complete scale-down, the members are told the target.
     pub fn shut_down(&mut self, cx: &Context, turn: &mut Turn<'_>) {
+        self.forgettings.clear();
         for mut redirect in self.redirects.drain(..) {
             redirect.link.hang_up(&mut self.dialer);
         }

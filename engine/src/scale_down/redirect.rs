@@ -220,5 +220,5 @@ impl Redirect {
 
 fn member<'a>(cluster: &'a Cluster, departed: &Departed) -> Option<(MemberId, &'a Member)> {
     let id = cluster.find_member(departed.connection, &departed.node)?;
-    Some((id, cluster.members.get(&id)?))
+    Some((id, cluster.members.get(&id).filter(|it| !it.is_forgotten)?))
 }

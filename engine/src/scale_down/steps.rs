@@ -14,7 +14,7 @@ use hind_model::scale_down::{BranchMessage, Destination, DuplicateIds};
 
 use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
-use crate::cluster::notification::{Announcement, Lifetime};
+use crate::cluster::notification::{Announcement, Lifetime, ends_with_uuid};
 use crate::context::Context;
 use crate::queue::Queue;
 use crate::session::bridge_id_cache::is_bridge_cache;
@@ -28,10 +28,12 @@ const IDS_MAX: usize = 500;
 /// The length of a UUID, such as a node id.
 const UUID_LENGTH: usize = 36;
 
-/// Whether the target gets a queue of this name: it does not end with a connection, and is no store-and-forward queue.
+/// Whether the target gets a queue of this name: it does not end with a connection, is no store-and-forward queue, and
+/// has not been left by an MQTT session.
 pub(super) fn is_lasting(settings: &ClusteredSettings, queue: &Queue) -> bool {
     !queue.is_temporary()
         && queue.owner().is_none()
+        && !queue.is_handed_over()
         && !is_store_and_forward(settings, queue.name())
 }
 
@@ -83,9 +85,9 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
     let name = &announced.cluster_name;
     let name = name.get(..name.len().checked_sub(UUID_LENGTH)?)?;
     let is_lasting = match announced.lifetime {
-        Some(lifetime) => lifetime == Lifetime::Durable,
+        Some(lifetime) => lifetime == Lifetime::Durable && announced.precedence >= 0,
         // Artemis does not say. Its temporary queues and non-durable subscriptions have generated names.
-        None => !name.starts_with("nonDurable.") && !is_generated(name),
+        None => !name.starts_with("nonDurable.") && !ends_with_uuid(name),
     };
     let routing = announced.routing.unwrap_or(RoutingType::Anycast);
     is_lasting.then(|| {
@@ -101,16 +103,6 @@ fn replacement(announced: &Announcement) -> Option<Arc<CreateQueue>> {
             options: QueueOptionsOverrides::default(),
         })
     })
-}
-
-/// Whether a name ends with a UUID.
-fn is_generated(name: &str) -> bool {
-    let is_in_place = |(place, byte): (usize, &u8)| match place {
-        8 | 13 | 18 | 23 => *byte == b'-',
-        _ => byte.is_ascii_hexdigit(),
-    };
-    let end = name.as_bytes().last_chunk::<UUID_LENGTH>();
-    end.is_some_and(|end| end.iter().enumerate().all(is_in_place))
 }
 
 /// The messages that a prepared branch sends, and those that it acknowledges.

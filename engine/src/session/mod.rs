@@ -75,6 +75,10 @@ pub struct Client {
     pub last_address: Option<(Arc<str>, AddressId)>,
     /// The last address for which the loss of its forwarded messages was logged.
     pub(crate) last_dropped: Option<Arc<str>>,
+    /// It is another node's cluster bridge or scale-down, whose messages that node has already accepted.
+    pub(crate) is_cluster_link: bool,
+    /// Its first refusal. The later messages of a Hind bridge get it too, so that none overtakes the refused one.
+    pub(crate) first_refusal: Option<Box<hind_model::event::Refusal>>,
 }
 
 impl Client {

@@ -21,4 +21,12 @@ pub enum ClusterEvent {
     },
     /// The node with this id has left the cluster.
     Left(Arc<str>),
+    /// Another active broker has answered with this node's id.
+    #[doc(hidden)]
+    DuplicateNodeId {
+        /// That id.
+        node_id: Arc<str>,
+        /// The address that the other broker announces.
+        address: Arc<str>,
+    },
 }

@@ -37,6 +37,9 @@ pub(super) struct Links {
     credentials: Credentials,
     plans: Vec<Plan>,
     links: OrderedMap<Arc<str>, Link>,
+    /// Where another active broker is said to have this node's id. That may be outdated, so it is dialled until an attempt
+    /// fails.
+    suspect: Option<Arc<str>>,
     /// The number of the last attempt.
     attempts: u64,
     is_active: bool,
@@ -170,6 +173,12 @@ impl Links {
         }
     }
 
+    /// Dials an address that an update names for this node's own id.
+    pub fn verify(&mut self, address: &Arc<str>) {
+        self.suspect = Some(Arc::clone(address));
+        self.is_stale = true;
+    }
+
     /// A discovery group has found or lost an address.
     pub fn discovered(&mut self, group: &str, address: &Arc<str>, is_there: bool) {
         let plans = self.plans.iter_mut();
@@ -221,6 +230,7 @@ impl Links {
         effects: &mut Effects,
     ) {
         if let Some((address, link)) = find(&mut self.links, number) {
+            self.suspect.take_if(|it| it == address);
             let mut announced = members
                 .iter()
                 .flat_map(|it| it.active.iter().chain(&it.backup));
@@ -242,6 +252,7 @@ impl Links {
     ) -> Option<Remote> {
         let (address, link) = find(&mut self.links, number)?;
         self.is_stale = true;
+        self.suspect.take_if(|it| it == address);
         let plan = &self.plans[link.plan];
         let was_open = link.is_open();
         let outage = link.outage.get_or_insert(Outage {
@@ -315,7 +326,7 @@ impl Links {
                 let backup = member.backup.iter().filter(|_| self.is_failing(member));
                 member.active.iter().chain(backup)
             });
-            for address in learnt.chain(plan.seeds()) {
+            for address in learnt.chain(plan.seeds()).chain(&self.suspect) {
                 if wanted.len() < LINKS_MAX {
                     wanted.entry(Arc::clone(address)).or_insert(index);
                 }

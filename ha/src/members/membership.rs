@@ -54,6 +54,13 @@ impl<'a> Own<'a> {
             .is_some_and(|id| id.to_string() == *member.node_id)
     }
 
+    /// The active broker in an update about this node, if that is neither this broker nor its backup.
+    fn other_address(self, member: &Member) -> Option<&Arc<str>> {
+        let own = self.topology.filter(|it| it.is_here && self.is(member))?;
+        let is_known = member.active == own.active || member.active == own.backup;
+        member.active.as_ref().filter(|_| !is_known)
+    }
+
     /// The members have changed: makes this turn publish the topology.
     fn republish(self, effects: &mut Effects) {
         if effects.topology.is_none() {
@@ -126,6 +133,12 @@ impl Membership {
         }
     }
 
+    /// An operator has declared a node gone. It returns if it announces itself.
+    pub fn forget(&mut self, own: Own<'_>, node_id: &str, effects: &mut Effects) {
+        self.remove(|it| *it.node_id == *node_id, effects);
+        own.republish(effects);
+    }
+
     /// The machine of a link has sent commands, which are all reports.
     pub fn on_link_commands(
         &mut self,
@@ -143,6 +156,9 @@ impl Membership {
 
     /// Another broker has passed on a topology update about a node.
     pub fn on_member(&mut self, own: Own<'_>, member: Member, now: Instant, effects: &mut Effects) {
+        if let Some(address) = own.other_address(&member) {
+            self.links.verify(address);
+        }
         // Another member's view that a node has left does not count against an open link to it.
         let known = self.members.get(&member.node_id);
         let is_reached = known.is_some_and(|known| self.links.reaches(known));
@@ -226,6 +242,15 @@ impl Membership {
         match report {
             Report::Established { node_id, .. } => self.on_link_open(own, number, node_id, effects),
             Report::Topology(member) if own.is(&member) => {
+                let sender = remote.as_ref().and_then(|it| it.node_id.as_ref());
+                match own.other_address(&member) {
+                    Some(address) if sender == Some(&member.node_id) => {
+                        let (node_id, address) = (member.node_id.clone(), address.clone());
+                        ClusterEvent::DuplicateNodeId { node_id, address }.log(effects);
+                    }
+                    Some(address) => self.links.verify(address),
+                    None => {}
+                }
                 let is_taken_to_have_left = has_left(&member) && remote.is_some();
                 if is_taken_to_have_left {
                     self.links.renew(number, now, effects);

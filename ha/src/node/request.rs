@@ -48,6 +48,7 @@ impl Node {
                         membership.on_announcement(own, member, now.monotonic, effects)
                     });
             }
+            NodeRequest::Forget(node) => self.membership.forget(own, &node, effects),
             NodeRequest::Meet(member) => {
                 self.membership
                     .on_announcement(own, member, now.monotonic, effects)

@@ -46,6 +46,12 @@ pub const SCALE_DOWN_TO: &str = "_AMQ_SCALEDOWN_TO";
 pub const BRIDGE_DUPLICATE_ID: &str = "_AMQ_BRIDGE_DUP";
 /// Whether one of the queues that a forwarded message names is anycast and not temporary (boolean). Only Hind sends it.
 pub const ROUTED_ANYCAST: &str = "_AMQ_ROUTE_TO_ANYCAST";
+/// The message has waited on a queue of another node, so it replaces no newer last value. Only Hind sends it.
+#[doc(hidden)]
+pub const MOVED: &str = "_AMQ_ROUTE_TO_MOVED";
+/// The message comes from a bridge without duplicate detection. Only Hind sends it.
+#[doc(hidden)]
+pub const BRIDGED: &str = "_AMQ_ROUTE_TO_BRIDGED";
 /// The user the broker validated.
 pub const VALIDATED_USER: &str = "_AMQ_VALIDATED_USER";
 /// When the broker took the message, ms since 1970.

@@ -23,7 +23,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Delivery;
 use hind_model::id::DownloadId;
 use hind_model::message::properties::{
-    BRIDGE_DUPLICATE_ID, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO,
+    BRIDGE_DUPLICATE_ID, BRIDGED, MOVED, ROUTE_TO, ROUTED_ANYCAST, ROUTING_TYPE, SCALE_DOWN_TO,
     is_forwarding_header,
 };
 use hind_model::message::{Message, Properties, PropertiesBuilder, Value};
@@ -92,6 +92,11 @@ impl Encoder {
     pub fn address<'a>(&'a self, message: &'a Message) -> &'a Arc<str> {
         let forwarding = self.forward.forwarding_address.as_ref();
         forwarding.unwrap_or(&message.address)
+    }
+
+    /// The routing type that the target is asked for.
+    pub(crate) fn routing(&self, message: &Message) -> Option<RoutingType> {
+        routing_of(self.forward.routing, message)
     }
 
     /// Encodes a delivery from the bridge's queue. A body in a file is read as `download`, by commands in `out`.
@@ -187,7 +192,11 @@ impl Encoder {
         let mut properties =
             PropertiesBuilder::with_capacity(message.properties.encoded().len() + 80);
         match imported {
-            _ if !self.forward.duplicate_detection => {}
+            _ if !self.forward.duplicate_detection => {
+                if self.is_hind {
+                    properties.push(BRIDGED, Value::Boolean(true));
+                }
+            }
             Some(id) => {
                 let id = [&self.forward.node_id.0[..], &id.to_be_bytes()].concat();
                 properties.push(BRIDGE_DUPLICATE_ID, Value::Bytes(&id));
@@ -197,11 +206,14 @@ impl Encoder {
         for (name, ids) in route {
             properties.push(name, Value::Bytes(ids));
         }
-        if self.is_hind
-            && !route.is_empty()
-            && let Some(is_anycast) = message.properties.get(ROUTED_ANYCAST)
-        {
-            properties.push(ROUTED_ANYCAST, is_anycast);
+        if self.is_hind && !route.is_empty() {
+            if let Some(is_anycast) = message.properties.get(ROUTED_ANYCAST) {
+                properties.push(ROUTED_ANYCAST, is_anycast);
+            }
+            // Only a scale-down names queues without being a cluster bridge.
+            if self.forward.cluster.is_none() || message.properties.get(MOVED).is_some() {
+                properties.push(MOVED, Value::Boolean(true));
+            }
         }
         properties.extend(&message.properties, |name| {
             let is_replaced = *routing != DivertRouting::Pass && name == ROUTING_TYPE.as_bytes()
@@ -395,13 +407,16 @@ impl Outgoing<'_> {
         }
     }
 
-    /// The routing type that the target is asked for. For a message from MQTT, the target's address decides.
     fn routing(&self) -> Option<RoutingType> {
-        let message = &*self.message;
-        match self.routing {
-            DivertRouting::Strip => None,
-            DivertRouting::Set(routing) => Some(routing),
-            DivertRouting::Pass => decode::asked_routing(message),
-        }
+        routing_of(self.routing, &self.message)
+    }
+}
+
+/// The routing type that a bridge asks its target for. For a message from MQTT, the target's address decides.
+fn routing_of(bridge: DivertRouting, message: &Message) -> Option<RoutingType> {
+    match bridge {
+        DivertRouting::Strip => None,
+        DivertRouting::Set(routing) => Some(routing),
+        DivertRouting::Pass => decode::asked_routing(message),
     }
 }

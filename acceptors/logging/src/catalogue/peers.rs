@@ -32,4 +32,8 @@ subject! {
         meaning: "A node of the cluster has been unreachable for 10 s. Messages for it wait in its store-and-forward queue. \
             The broker retries, and repeats this warning every 10 minutes.",
         action: "Start the node, or check the network and the connector that its cluster connection names.";
+    DUPLICATE_NODE_ID = HIND5107, Error,
+        meaning: "Two active brokers have one node id, usually because a data directory or a machine image was copied. \
+            Subscribers on one of them miss messages.",
+        action: "Consume or `transfer` the messages of the copy, stop it, and start it with an empty data directory.";
 }

@@ -18,4 +18,7 @@ subject! {
         meaning: "Another node has scaled down, and this broker cannot pass the messages that it holds for that node to the \
             target. They stay on their store-and-forward queue, and the broker keeps trying.",
         action: "Start the target, or remove the cause that the line names.";
+    LEFT_OUT = HIND5503, Warn,
+        meaning: "The target does not take the messages of one queue. The other queues move, and the scale-down then fails.",
+        action: "Keep the data directory. Remove the cause that the line names, start the broker, and scale down again.";
 }

@@ -5,6 +5,7 @@ mod addresses;
 mod attributes;
 pub(crate) mod bridges;
 mod clients;
+mod cluster_nodes;
 pub(crate) mod connectors;
 mod diverts;
 mod instance;
@@ -29,6 +30,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     addresses::OPERATIONS,
     queues::OPERATIONS,
     clients::OPERATIONS,
+    cluster_nodes::OPERATIONS,
     connectors::OPERATIONS,
     mqtt_sessions::OPERATIONS,
     node::OPERATIONS,

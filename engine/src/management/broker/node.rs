@@ -45,9 +45,14 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let name = with.name(0)?;
         let queue = call.router.cx.state.queues.named(&name);
         let queue = queue.ok_or_else(|| Failure::new(format!("Cannot find queue {name}")))?;
-        call.router
+        let (queue, router) = (queue.id(), &mut call.router);
+        router
             .cluster
-            .begin_list(call.router.cx, call.router.pages, queue.id(), call.turn);
+            .begin_list(router.cx, router.pages, queue, call.turn);
+        // With security disabled, a cluster bridge may not have logged in as the cluster user.
+        if let Some(client) = router.cx.clients.get_mut(call.from) {
+            client.is_cluster_link |= name.starts_with("notif.");
+        }
         Ok(Json::Null)
     }),
     // Hind has no broker connections.

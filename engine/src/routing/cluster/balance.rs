@@ -35,6 +35,8 @@ pub(crate) struct Sent<'a> {
     pub from: Option<ConnectionId>,
     /// The local queues of full addresses are left out.
     pub overflows: bool,
+    /// A producer sends it now, so the policy `DROP` of another node's full address applies.
+    pub is_judged: bool,
 }
 
 /// A queue that accepts a message.
@@ -66,9 +68,15 @@ impl Cluster {
         let mut forwards = Forwards::default();
         let mut replaced: SmallVec<[QueueId; 4]> = SmallVec::new();
         let examined = self.visit_candidates(cx, pages, sent, |candidates| {
-            if let Some(Candidate::Remote(binding)) = candidates.pick(self, sent) {
-                forwards.add(binding);
-                replaced.extend(candidates.local().map(Queue::id));
+            match candidates.pick(self, sent) {
+                Some(Candidate::Remote(binding)) if self.drops(binding, sent) => {
+                    forwards.has_dropped = true;
+                }
+                Some(Candidate::Remote(binding)) => {
+                    forwards.add(binding);
+                    replaced.extend(candidates.local().map(Queue::id));
+                }
+                _ => {}
             }
         });
         cx.state.work.spend_each(examined);
@@ -77,6 +85,10 @@ impl Cluster {
             chosen.remove(&replaced, &cx.state.queues);
         }
         forwards
+    }
+
+    fn drops(&self, binding: &RemoteBinding, sent: Sent<'_>) -> bool {
+        binding.announced.is_dropping && sent.is_judged && self.is_reachable(binding)
     }
 
     /// Calls `visit` for each routing name under which a remote queue accepts the message. Returns the number of remote queues
@@ -136,6 +148,7 @@ impl Cluster {
         let bindings = namesakes.flat_map(|it| self.bindings.of(it));
         bindings.filter(move |binding| {
             !binding.consumers.is_empty()
+                && binding.announced.precedence >= self.precedence_of(queue)
                 && self.is_reachable(binding)
                 && self
                     .member_of(binding)
@@ -205,7 +218,7 @@ impl<'a> Candidates<'a> {
         })
     }
 
-    /// The next queue, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
+    /// The next queue of the highest precedence, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
     pub fn pick(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<Candidate<'a>> {
         let count = self.queues.len();
         if count == 1 {
@@ -219,11 +232,24 @@ impl<'a> Candidates<'a> {
             (Candidate::Local(_), MessageLoadBalancing::Strict) => 0,
             (Candidate::Local(queue), _) if has_consumer(queue, sent) => 0,
             (Candidate::Local(_), _) => 1,
+            (Candidate::Remote(binding), _) if cluster.drops(binding, sent) => 4,
             (Candidate::Remote(binding), _) if !cluster.is_reachable(binding) => 3,
             (Candidate::Remote(_), MessageLoadBalancing::Strict) => 0,
             (Candidate::Remote(_), MessageLoadBalancing::Off) => 2,
             (Candidate::Remote(binding), _) if binding.consumers.take(sent.message) => 0,
             (Candidate::Remote(_), _) => 2,
+        };
+        let precedence = |candidate: &Candidate<'_>| match candidate {
+            Candidate::Local(queue) => cluster.precedence_of(queue),
+            Candidate::Remote(binding) => cluster.remote_precedence(binding),
+        };
+        let highest = self.queues.iter().map(precedence).max()?;
+        let rank = |it| {
+            if precedence(&it) == highest {
+                rank(it)
+            } else {
+                u8::MAX
+            }
         };
         let first = self.namesakes.next.get();
         let (mut best, mut best_rank) = (0, u8::MAX);

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Puts copies of a message on store-and-forward queues: one for each member, with the ids of its queues there.
 
-use std::sync::Arc;
-
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{MessageId, QueueId};
-use hind_model::message::properties::ROUTED_ANYCAST;
+use hind_model::id::QueueId;
+use hind_model::message::properties::{MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 
@@ -14,8 +12,7 @@ use super::members::ensure_queue;
 use crate::cluster::Cluster;
 use crate::cluster::binding::{RemoteBinding, without_routes};
 use crate::cluster::member::MemberId;
-use crate::context::Context;
-use crate::routed::{Chosen, Routed};
+use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::named::reaches;
 use crate::settings::ClusteredSettings;
@@ -23,7 +20,11 @@ use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
 #[derive(Debug, Default)]
-pub(crate) struct Forwards(SmallVec<[(MemberId, RemoteIds); 1]>);
+pub(crate) struct Forwards {
+    members: SmallVec<[(MemberId, RemoteIds); 1]>,
+    /// A queue was left out, because its address is full on its node and has the policy `DROP`.
+    pub has_dropped: bool,
+}
 
 /// The selected queues of one member.
 #[derive(Debug, Default)]
@@ -32,6 +33,8 @@ struct RemoteIds {
     ids: SmallVec<[u8; 16]>,
     /// The value of [`ROUTED_ANYCAST`]; `None`: the member has not announced their routing types.
     has_anycast: Option<bool>,
+    /// The message gets the header [`MOVED`].
+    is_moved: bool,
 }
 
 impl RemoteIds {
@@ -51,9 +54,9 @@ impl RemoteIds {
 
 impl Forwards {
     pub fn add(&mut self, binding: &RemoteBinding) {
-        match self.0.iter_mut().find(|it| it.0 == binding.member) {
+        match self.members.iter_mut().find(|it| it.0 == binding.member) {
             Some((_, ids)) => ids.add(binding),
-            None => self.0.push((binding.member, RemoteIds::of(binding))),
+            None => self.members.push((binding.member, RemoteIds::of(binding))),
         }
     }
 }
@@ -85,7 +88,7 @@ pub(crate) fn route_forwards(
     copies: &mut Vec<Routed>,
     turn: &mut Turn<'_>,
 ) {
-    for (member, ids) in forwards.0 {
+    for (member, ids) in forwards.members {
         let Some(copy) = route_copy(router, message, member, &ids, scheduled, turn) else {
             continue;
         };
@@ -98,17 +101,35 @@ pub(crate) fn route_forwards(
     }
 }
 
-/// Routes a copy of a message to one remote binding; `None` if the binding or its member is gone. The caller commits its
-/// records, and then calls [`Routed::enqueue`].
-pub(crate) fn route_to_binding(
-    router: &mut Router<'_>,
-    message: &Message,
-    binding: QueueId,
-    turn: &mut Turn<'_>,
-) -> Option<Routed> {
-    let binding = router.cluster.bindings.get(binding)?;
-    let (member, id) = (binding.member, RemoteIds::of(binding));
-    route_copy(router, message, member, &id, 0, turn)
+impl Routed {
+    /// Routes a copy of a waiting message to one local queue or remote binding; `None` if that is gone. The caller commits
+    /// its records, and then calls [`Routed::enqueue`].
+    pub(crate) fn to_binding(
+        router: &mut Router<'_>,
+        message: &Message,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> Option<Self> {
+        let scheduled = scheduled_time(message).filter(|at| *at > turn.now.wall);
+        let scheduled = scheduled.unwrap_or(0);
+        let Some(binding) = router.cluster.bindings.get(id) else {
+            let copy = Message {
+                properties: without_routes(&message.properties, 0).finish(),
+                ..message.clone()
+            };
+            return Self::moved(router.cx, copy, (id, scheduled), turn);
+        };
+        let ids = RemoteIds {
+            is_moved: true,
+            ..RemoteIds::of(binding)
+        };
+        route_copy(router, message, binding.member, &ids, scheduled, turn)
+    }
+}
+
+/// The time of a message's scheduled delivery, ms since 1970.
+pub(crate) fn scheduled_time(message: &Message) -> Option<u64> {
+    u64::try_from(message.properties.get(SCHEDULED_DELIVERY)?.as_integer()?).ok()
 }
 
 fn route_copy(
@@ -126,6 +147,9 @@ fn route_copy(
     if let Some(has_anycast) = remote.has_anycast {
         properties.push(ROUTED_ANYCAST, Value::Boolean(has_anycast));
     }
+    if remote.is_moved {
+        properties.push(MOVED, Value::Boolean(true));
+    }
     let mut queue = member.queue;
     if router.cx.state.queues.get(queue).is_none() {
         let name = member.queue_name.clone();
@@ -133,30 +157,8 @@ fn route_copy(
         router.cluster.members.get_mut(&id)?.queue = queue;
     }
     let copy = Message {
-        id: MessageId(router.cx.new_id(turn)),
         properties: properties.finish(),
         ..message.clone()
     };
-    route_to_store_and_forward(router.cx, copy, queue, scheduled, turn)
-}
-
-/// Routes a copy that has its id and its headers.
-pub(super) fn route_to_store_and_forward(
-    cx: &mut Context,
-    copy: Message,
-    queue: QueueId,
-    scheduled: u64,
-    turn: &mut Turn<'_>,
-) -> Option<Routed> {
-    let mut chosen = Chosen::default();
-    chosen.add(cx.state.queues.get(queue)?, &copy);
-    Some(Routed {
-        paged: chosen.take_paged(cx, turn),
-        message: Arc::new(copy),
-        logged: chosen.logged,
-        volatile: chosen.volatile,
-        scheduled,
-        duplicate: None,
-        diverted: Vec::new(),
-    })
+    Routed::moved(router.cx, copy, (queue, scheduled), turn)
 }

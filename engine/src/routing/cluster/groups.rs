@@ -299,6 +299,7 @@ pub(crate) fn await_decision(
             routing: send.routing.filter(|_| index == 0),
             from: Some(from),
             overflows: false,
+            is_judged: false,
         };
         let choices = router
             .cluster

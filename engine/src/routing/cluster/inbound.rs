@@ -43,7 +43,7 @@ impl Router<'_> {
         };
         match properties.text(TYPE) {
             Some(kind) if member.is_listening => apply(self, id, kind, properties, turn),
-            None if properties.get(RESET).is_some() => member.begin_list(),
+            None if properties.get(RESET).is_some() => member.begin_list(properties),
             None if member.is_listening && properties.get(RESET_COMPLETE).is_some() => {
                 member.complete = member.generation;
                 if member.confirmed < member.bindings {

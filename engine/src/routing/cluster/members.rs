@@ -40,6 +40,7 @@ impl Router<'_> {
         let member = Member::new(connection, node_id.into(), (queue, name.clone()), balancing);
         let id = MemberId(self.cx.new_id(turn));
         self.cluster.members.insert(id, member);
+        self.cluster.begin_outage(id, turn.now.monotonic);
         name
     }
 
@@ -76,29 +77,33 @@ impl Cluster {
         node_id: &str,
         is_connected: bool,
         is_hind: bool,
-        _: &mut Turn<'_>,
+        turn: &mut Turn<'_>,
     ) {
         let id = self.find_member(connection, node_id);
-        let Some(member) = id.and_then(|id| self.members.get_mut(&id)) else {
+        let Some((id, member)) = id.and_then(|id| Some((id, self.members.get_mut(&id)?))) else {
             return;
         };
         member.is_connected = is_connected;
-        match is_connected {
-            true => member.is_hind = is_hind,
-            false => member.is_listening = false,
+        if is_connected {
+            (member.is_hind, member.down_since) = (is_hind, None);
+            (member.is_overdue, member.is_forgotten) = (false, false);
+        } else {
+            member.is_listening = false;
+            self.begin_outage(id, turn.now.monotonic);
         }
         // Third nodes must learn that its consumers are out of reach.
         if !is_connected && self.feeds.iter().any(|feed| feed.max_hops > 1) {
             self.begin_review(false);
         }
-        id.into_iter().for_each(|id| self.note_link(cx, id));
+        self.note_link(cx, id);
     }
 
-    /// Records that a member is stopping in order. Its non-durable queues end with it, so nothing is kept for them.
+    /// Records that a member is stopping in order, or has left the topology. Its non-durable queues end with it, so nothing is kept for them.
     pub(crate) fn member_stops(&mut self, connection: usize, node_id: &str) {
         let id = self.find_member(connection, node_id);
-        if let Some(member) = id.and_then(|id| self.members.get_mut(&id)) {
-            member.stopped = Some(member.generation);
+        if let Some(member) = id.and_then(|id| self.members.get_mut(&id))
+            && member.stopped.replace(member.generation) != Some(member.generation)
+        {
             self.begin_review(false);
         }
     }
@@ -138,7 +143,7 @@ pub(crate) fn restore_members(router: &mut Router<'_>, turn: &mut Turn<'_>) {
 }
 
 /// The start of the names of a cluster connection's store-and-forward queues.
-pub(super) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> String {
+pub(crate) fn name_prefix(settings: &ClusteredSettings, connection: usize) -> String {
     let cluster = &settings.cluster;
     let name = cluster
         .connections

@@ -12,7 +12,6 @@ use hind_model::ordered::OrderedSet;
 use hind_model::time::Instant;
 use smallvec::SmallVec;
 
-use super::forward::route_to_binding;
 use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
 use crate::cluster::redistribution::Stall;
@@ -20,12 +19,11 @@ use crate::context::Context;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
 use crate::queue::redistributor::Demand;
-use crate::queue::tally::Departure;
-use crate::queue_operation::remove::remove_message;
+use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
 use crate::state::State;
-use crate::turn::{Turn, Unit};
+use crate::turn::Turn;
 
 /// Redistribution to a member pauses while its store-and-forward queue has this many messages or bytes, and continues at half
 /// of them. The rest stays available to a local consumer that returns.
@@ -34,8 +32,6 @@ const WINDOW_BYTES: u64 = 8 << 20;
 /// How long the messages for other members wait behind one for a member at its window. Passing over it costs another scan of
 /// the queue, so a member that keeps up must not cause that.
 const STALL_MAX: Duration = Duration::from_secs(5);
-/// The [work](crate::work) of copying a message with its new properties, beside storing the copy.
-const COPY: u64 = 8;
 
 impl Cluster {
     /// Notes that a remote queue or its consumers are about to change.
@@ -213,7 +209,7 @@ impl Cluster {
     }
 
     /// Whether a member's store-and-forward queue fills less than the window divided by `divisor`.
-    fn is_below_window(&self, state: &State, member: MemberId, divisor: u64) -> bool {
+    pub(crate) fn is_below_window(&self, state: &State, member: MemberId, divisor: u64) -> bool {
         let member = self.members.get(&member);
         let Some(queue) = member.and_then(|it| state.queues.get(it.queue)) else {
             return true;
@@ -229,7 +225,9 @@ impl Cluster {
 pub(crate) fn redistribute(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let is_suspended = router.cluster.redistribution.is_suspended;
     let queue = router.cx.state.queues.get(id);
-    let Some(queue) = queue.filter(|it| it.is_redistributing() && !is_suspended) else {
+    let Some(queue) =
+        queue.filter(|it| it.is_redistributing() && !it.is_handed_over() && !is_suspended)
+    else {
         return;
     };
     let cost = 1 + queue.redistribution_cost() / 4;
@@ -269,17 +267,10 @@ fn move_message(
     let copy = router
         .cluster
         .next_target(&router.cx.state, id, &wanted_by, turn.now.monotonic)
-        .and_then(|binding| route_to_binding(router, &original, binding, turn));
+        .and_then(|binding| Routed::to_binding(router, &original, binding, turn));
     let Some(copy) = copy else {
         return false;
     };
-    router.cx.spend(COPY);
-    let mut unit = Unit::new();
-    copy.records(&mut unit);
-    let why = Departure::Acknowledged;
-    remove_message(router.cx, id, message, why, &mut unit, turn);
-    // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
-    router.cx.commit(None, &unit, true, turn);
-    copy.enqueue(router.cx, router.pages, None, turn);
+    Routed::replace(router.cx, router.pages, (id, message), [copy].into(), turn);
     true
 }

@@ -4,14 +4,13 @@
 //! Each goes to this node's store-and-forward queue for that node, with the queue ids and the duplicate id that it has. So it
 //! waits there if that node is down, and is recognised if that node has already had it.
 
-use hind_model::id::{ConnectionId, MessageId};
-use hind_model::message::properties::{
-    ROUTE_TO, SCALE_DOWN_TO, SCHEDULED_DELIVERY, is_forwarding_header,
-};
+use hind_model::id::ConnectionId;
+use hind_model::message::properties::{ROUTE_TO, SCALE_DOWN_TO, is_forwarding_header};
 use hind_model::message::{Message, PropertiesBuilder};
 
-use super::forward::route_to_store_and_forward;
+use super::forward::scheduled_time;
 use super::members::name_prefix;
+use crate::routed::Routed;
 use crate::routing::Router;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
@@ -54,17 +53,13 @@ pub(crate) fn relay(
         };
     }
     let copy = Message {
-        id: MessageId(router.cx.new_id(turn)),
         properties: properties.finish(),
         ..message.clone()
     };
-    let scheduled = message.properties.get(SCHEDULED_DELIVERY);
-    let scheduled = scheduled.and_then(|at| u64::try_from(at.as_integer()?).ok());
+    let scheduled = scheduled_time(message).unwrap_or(0);
     let queue = router.cx.state.queues.named(&name).map(|it| it.id());
     let routed = queue
-        .and_then(|it| {
-            route_to_store_and_forward(router.cx, copy, it, scheduled.unwrap_or(0), turn)
-        })
+        .and_then(|it| Routed::moved(router.cx, copy, (it, scheduled), turn))
         .expect("a member's queue exists after `add_member`");
     if let Some(paged) = routed.paged.first() {
         router

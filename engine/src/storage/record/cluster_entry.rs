@@ -21,17 +21,22 @@ pub enum Table {
     Connectors = 3,
     /// The key is the name of a bridge that management has created; the value is the JSON of `createBridge`.
     Bridges = 4,
+    /// The key is a time, a node id and an MQTT client id; the value is the state of that session's move.
+    SessionMoves = 5,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 6] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
         Self::Connectors,
         Self::Bridges,
+        Self::SessionMoves,
     ];
+    /// The tables that format level 2 can store.
+    pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("five of six");
 }
 
 /// An entry of a [`Table`]. It replaces an entry with the same key and a lower id.

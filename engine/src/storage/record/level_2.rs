@@ -57,7 +57,9 @@ pub(super) fn read(record: Record) -> Record {
 /// How level 2 stores a record of level 3; `None` if it cannot.
 pub(crate) fn form_of(record: &Record) -> Option<Record> {
     Some(match record {
-        Record::ClusterEntry(entry) => Record::Setting(setting_of(entry)),
+        Record::ClusterEntry(entry) if Table::OF_LEVEL_2.contains(&entry.table) => {
+            Record::Setting(setting_of(entry))
+        }
         Record::RemoteBinding(binding) => message_of(binding.id, properties_of(binding)),
         Record::RemoteBindingRemoved(id) => message_of(*id, Properties::default()),
         Record::CommitPart(part) => Record::Prepared(branch_of(part)),
@@ -73,6 +75,7 @@ const fn prefix(table: Table) -> &'static str {
         Table::ScaleDowns => "\0scale-down\0",
         Table::Connectors => "\0connector\0",
         Table::Bridges => "\0bridge\0",
+        Table::SessionMoves => panic!("level 2 has no such table"),
     }
 }
 
@@ -92,7 +95,7 @@ pub(crate) fn setting_of(entry: &ClusterEntry) -> SettingRecord {
 
 /// `None` for a setting that an operator has made, whose text is a JSON object.
 fn read_entry(setting: &SettingRecord) -> Option<ClusterEntry> {
-    let mut tables = Table::ALL.into_iter();
+    let mut tables = Table::OF_LEVEL_2.into_iter();
     let (table, key) = tables.find_map(|it| Some((it, setting.name.strip_prefix(prefix(it))?)))?;
     let (time, value) = match table {
         Table::Connectors | Table::Bridges => {
@@ -165,6 +168,7 @@ fn read_binding(message: &Message) -> Record {
             cluster_name: text(CLUSTER_NAME)?,
             routing_name: text(ROUTING_NAME)?,
             filter: text(FILTER).unwrap_or_default(),
+            precedence: 0,
         })
     };
     binding().map_or(Record::RemoteBindingRemoved(id), Record::RemoteBinding)

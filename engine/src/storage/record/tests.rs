@@ -344,6 +344,7 @@ pub(super) fn of_level_3() -> Vec<Record> {
         cluster_name: "reader-n".into(),
         routing_name: "reader".into(),
         filter: filter.into(),
+        precedence: 0,
     };
     let part = |kind| CommitPartRecord {
         id: PreparedId(26),
@@ -362,7 +363,7 @@ pub(super) fn of_level_3() -> Vec<Record> {
     ];
     let parts = [PartKind::Inner, PartKind::Last, PartKind::Link].map(part);
     let mut records = vec![Record::RemoteBindingRemoved(QueueId(24))];
-    records.extend(Table::ALL.map(entry).map(Record::ClusterEntry));
+    records.extend(Table::OF_LEVEL_2.map(entry).map(Record::ClusterEntry));
     records.extend(bindings.map(binding).map(Record::RemoteBinding));
     records.extend(parts.map(Box::new).map(Record::CommitPart));
     records

@@ -25,6 +25,11 @@ impl Storage {
         self.allowed_level = level;
     }
 
+    /// Whether a record of this level may be written.
+    pub(crate) fn allows(&self, level: Level) -> bool {
+        self.level.max(self.allowed_level) >= level
+    }
+
     /// Appends a record whose kind is above the store's level.
     #[cold]
     pub(super) fn log_above_level(&mut self, record: &Record, more: bool, sync: bool) -> Position {

@@ -44,7 +44,7 @@ fn entries_are_security_settings_that_grant_nothing() {
 
 #[test]
 fn a_security_setting_with_a_reserved_name_stays_a_setting() {
-    for table in Table::ALL {
+    for table in Table::OF_LEVEL_2 {
         let setting = Record::Setting(SettingRecord {
             id: SettingId(5),
             kind: SettingKind::Security,

@@ -256,6 +256,7 @@ fn queues_of_other_nodes_take_messages_for_an_address_that_may_not_be_created_he
     let mut nodes = without_auto_creation(2);
     nodes[1].add_queue(CLIENT, durable_queue("q", "q", Anycast));
     nodes[1].attach(2, attach("phone"));
+    nodes.exchange();
     nodes[1].subscribe(2, 1, "phone", "sensors.#", Qos::AtLeastOnce);
     nodes.send(0, "q", Anycast, "a");
     nodes[0].publish(CLIENT, published("sensors.roof", "b", Qos::AtLeastOnce));

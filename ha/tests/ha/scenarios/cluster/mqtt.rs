@@ -16,6 +16,14 @@ use crate::scenarios::client::{attach, published, published_by};
 
 const DEVICE: u64 = 2;
 
+/// A CONNECT that does not wait for the other nodes.
+fn clean_start() -> Attach {
+    Attach {
+        clean: true,
+        ..attach("device")
+    }
+}
+
 /// The nodes on which the device's connection is told that it was taken over.
 fn taken_over(nodes: &mut Nodes, count: usize) -> Vec<usize> {
     nodes.exchange();
@@ -28,7 +36,7 @@ fn the_later_connection_takes_over_whatever_the_clocks_of_the_nodes() {
     let mut nodes = Nodes::start(3);
     nodes[0].now.wall += 3_600_000;
     for (node, expected) in [(0, None), (1, Some(0)), (2, Some(1)), (0, Some(2))] {
-        nodes[node].attach(DEVICE, attach("device"));
+        nodes[node].attach(DEVICE, clean_start());
         assert_eq!(taken_over(&mut nodes, 3), Vec::from_iter(expected));
         expected.into_iter().for_each(|it| nodes[it].lose(DEVICE));
     }
@@ -48,9 +56,9 @@ fn the_older_connection_ends_when_a_partition_heals() {
     for older in 0..2 {
         let mut nodes = Nodes::start(2);
         nodes.isolate(1);
-        nodes[older].attach(DEVICE, attach("device"));
+        nodes[older].attach(DEVICE, clean_start());
         nodes.pass(10);
-        nodes[1 - older].attach(DEVICE, attach("device"));
+        nodes[1 - older].attach(DEVICE, clean_start());
         assert!(taken_over(&mut nodes, 2).is_empty());
         nodes.rejoin(1);
         assert_eq!(taken_over(&mut nodes, 2), [older]);
@@ -141,6 +149,7 @@ fn a_retained_message_is_set_replaced_and_deleted_on_any_node_whatever_their_clo
     let mut nodes = Nodes::start(3);
     nodes[0].now.wall += 3_600_000;
     nodes[2].attach(DEVICE, attach("c"));
+    nodes.exchange();
     nodes[2].subscribe(DEVICE, 1, "c", "t", Qos::AtLeastOnce);
     nodes.exchange();
     for (node, body, expected) in [
@@ -154,6 +163,7 @@ fn a_retained_message_is_set_replaced_and_deleted_on_any_node_whatever_their_clo
     }
     assert_eq!(nodes[2].held_on("c.t"), "a b  c", "each once");
     nodes[0].attach(DEVICE, attach("late"));
+    nodes.exchange();
     let told = nodes[0].subscribe_with(DEVICE, 1, "late", "t", Qos::AtLeastOnce, |open| {
         open.retained = true
     });
@@ -278,7 +288,7 @@ fn come_online(broker: &mut Broker, delay_s: u32) {
         DEVICE,
         Attach {
             will,
-            ..attach("device")
+            ..clean_start()
         },
     );
     broker.retain(DEVICE, status("online"));

@@ -468,8 +468,10 @@ fn carry(link: &Outgoing, from: &mut Broker, to: &mut Broker) -> usize {
     for delivery in deliveries {
         let stored = &delivery.message;
         let ids = stored.properties.get(&name);
-        let is_retained = stored.properties.get("_HIND_RetainedAt").is_some();
-        assert!(is_retained || matches!(ids, Some(Value::Bytes(ids)) if !ids.is_empty()));
+        let is_of_mqtt = ["_HIND_RetainedAt", "_HIND_Session"]
+            .iter()
+            .any(|it| stored.properties.get(it).is_some());
+        assert!(is_of_mqtt || matches!(ids, Some(Value::Bytes(ids)) if !ids.is_empty()));
         let mut properties = stored.properties.without(&[&name]);
         if let Some(ids) = ids {
             properties.push(ROUTE_TO, ids);

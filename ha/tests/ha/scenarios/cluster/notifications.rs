@@ -34,7 +34,7 @@ fn notified(broker: &mut Broker) -> Vec<String> {
         ];
         let words = Vec::from_iter(names.into_iter().filter_map(|it| properties.text(it)));
         match words.is_empty() {
-            true => properties.iter().map(|(name, _)| name).collect(),
+            true => properties.iter().map(|(name, _)| name).take(1).collect(),
             false => words.join(" ").replace(&*node_id, "@"),
         }
     });

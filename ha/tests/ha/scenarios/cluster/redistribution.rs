@@ -235,8 +235,15 @@ fn a_large_message_keeps_its_body_on_the_store_and_forward_queue() {
 }
 
 #[test]
-fn a_persistent_mqtt_session_that_subscribes_on_another_node_gets_what_waited() {
-    let mut nodes = nodes(2, 0);
+fn where_mqtt_sessions_do_not_move_a_new_subscription_gets_what_waited() {
+    let mut nodes = Nodes::with(2, |_, settings| {
+        connection_of(settings).use_duplicate_detection = false;
+        let overrides = AddressSettingsOverrides {
+            redistribution_delay: Some(Some(Duration::ZERO)),
+            ..Default::default()
+        };
+        set_for_all(settings, overrides);
+    });
     nodes[0].attach(2, attach("c"));
     nodes[0].subscribe(2, 1, "c", "news.#", Qos::AtLeastOnce);
     nodes[0].publish(

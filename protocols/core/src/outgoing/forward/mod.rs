@@ -148,6 +148,9 @@ impl Forwarder {
         let (Packet::BindingQueryResponse(found), Some(name)) = (reply, name) else {
             return Err(failed(format!("unexpected reply {:?}", reply.kind())));
         };
+        if cx.client.hind_node_id().is_none() {
+            self.transfer.discarded_routing = target::discarded_routing(&name, found);
+        }
         // Hind refuses a message that neither a queue nor a divert takes.
         if target::check_address(&name, found)? || cx.client.hind_node_id().is_some() {
             self.establish(cx);

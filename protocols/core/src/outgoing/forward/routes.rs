@@ -19,11 +19,24 @@ pub(in crate::outgoing) enum Routes {
     /// The ids are replaced by those of the target. Queues without a replacement have ended.
     Replaced {
         property: String,
-        ids: BTreeMap<u64, u64>,
+        /// `Err`: why the replacement cannot take messages.
+        ids: BTreeMap<u64, Result<u64, String>>,
     },
 }
 
 impl Routes {
+    /// Why one of the message's queues cannot take it.
+    pub fn obstacle(&self, message: &Message) -> Option<&String> {
+        let Self::Replaced { property, ids } = self else {
+            return None;
+        };
+        let Value::Bytes(former) = message.properties.get(property)? else {
+            return None;
+        };
+        let mut former = former.as_chunks::<8>().0.iter();
+        former.find_map(|id| ids.get(&u64::from_be_bytes(*id))?.as_ref().err())
+    }
+
     /// The header and its value; `None`: the target chooses the queues.
     pub fn of(&self, message: &Message) -> Option<(&'static str, Vec<u8>)> {
         let named = |property: &str| match message.properties.get(property) {
@@ -35,7 +48,7 @@ impl Routes {
             Self::Passed { property, header } => Some((header, named(property)?.into())),
             Self::Replaced { property, ids } => {
                 let former = named(property)?.as_chunks::<8>().0.iter();
-                let new = former.filter_map(|id| ids.get(&u64::from_be_bytes(*id)));
+                let new = former.filter_map(|id| ids.get(&u64::from_be_bytes(*id))?.as_ref().ok());
                 let new = Vec::from_iter(new.flat_map(|id| id.to_be_bytes()));
                 // Any queue of its address may take an anycast message whose own is gone.
                 (!new.is_empty() || !is_anycast(message)).then_some((ROUTE_TO, new))

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::protocol::Close;
 use hind_model::topology::Member;
 
@@ -72,6 +73,17 @@ pub(super) fn check_address(name: &str, found: &BindingQueryResponse) -> Result<
         Some(queue) if found.queues.iter().any(|it| it.0.contains(queue)) => Ok(true),
         Some(_) => Err(address_fault(name, "has no queue")),
         None => Ok(may_be_topic || !found.queues.is_empty()),
+    }
+}
+
+/// The routing type that an address with queues lacks. Artemis confirms a message of that type, and routes it to none of them.
+pub(super) fn discarded_routing(name: &str, found: &BindingQueryResponse) -> Option<RoutingType> {
+    let has_queues = !found.queues.is_empty() && address_and_queue(name).1.is_none();
+    let types = found.routing.0.as_ref().filter(|_| has_queues)?;
+    match (types.anycast, types.multicast) {
+        (true, false) => Some(RoutingType::Multicast),
+        (false, true) => Some(RoutingType::Anycast),
+        _ => None,
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Event;
 use hind_model::id::DownloadId;
 use hind_model::message::Message;
@@ -17,7 +18,7 @@ use super::routes::Routes;
 use super::source::Source;
 use crate::client::{Sequence, SessionChannel};
 use crate::codec::Packet;
-use crate::codec::packet::connection::Exception;
+use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::producer::CreateProducer;
 use crate::forwarded::{Encoded, Encoder, Part, Parts};
 use crate::outgoing::Options;
@@ -31,6 +32,10 @@ const HIND_WINDOW: u64 = 4 * 1024 * 1024;
 /// What a packet adds to its message or part, in bytes; at least as much as any target counts.
 const FRAMING: usize = 48;
 
+/// Why a message would reach no queue at the target, and what to do.
+const OTHER_ROUTING_TYPE: &str = "the address at the target has no queue of the next message's routing type; set the bridge's \
+    <routing-type> to that of the address, or to STRIP";
+
 /// The forwarding of one queue over one connection.
 #[derive(Debug)]
 pub(in crate::outgoing) struct Transfer {
@@ -42,6 +47,8 @@ pub(in crate::outgoing) struct Transfer {
     /// `None` until the target is ready.
     producer: Option<Producer>,
     source: Source,
+    /// The target would confirm and discard a message of this routing type.
+    pub discarded_routing: Option<RoutingType>,
     is_paused: bool,
     is_finishing: bool,
     /// Why the attempt ends, and until when it waits for the answers to the other sends.
@@ -71,8 +78,8 @@ struct Large {
     last: Option<(Bytes, Option<i64>)>,
 }
 
-/// The address is full, and its policy is FAIL.
-struct AddressFull(Arc<str>);
+/// Why the next message cannot be sent in this attempt.
+struct Obstacle(String);
 
 impl Transfer {
     pub fn new(forward: Forward, options: &Options, call_timeout: Duration) -> Self {
@@ -83,6 +90,7 @@ impl Transfer {
             call_timeout,
             producer: None,
             source: Source::default(),
+            discarded_routing: None,
             is_paused: false,
             is_finishing: false,
             refusal: None,
@@ -172,7 +180,15 @@ impl Transfer {
         }
         if let Some(exception) = refusal {
             let text = refusal_text(&exception);
-            self.refused(format!("the target refused a message: {text}"), cx);
+            let reason = match exception.code {
+                code::UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS => OTHER_ROUTING_TYPE.to_owned(),
+                code::QUEUE_DOES_NOT_EXIST => format!(
+                    "no queue at the target takes the next message ({text}); create or enable one, check the queues' \
+                     filters, or set send-to-dla-on-no-route there"
+                ),
+                _ => format!("the target refused a message: {text}"),
+            };
+            self.refused(reason, cx);
         }
     }
 
@@ -211,9 +227,9 @@ impl Transfer {
         let is_taking = !self.is_paused && !self.is_finishing;
         self.settle(!is_taking, cx);
         if self.refusal.is_none()
-            && let Err(AddressFull(address)) = self.send(is_taking, cx)
+            && let Err(Obstacle(reason)) = self.send(is_taking, cx)
         {
-            self.refused(format!("the address {address} is full at the target"), cx);
+            self.refused(reason, cx);
         }
         let Some(producer) = &self.producer else {
             return Ok(());
@@ -229,6 +245,11 @@ impl Transfer {
             self.source.close(&mut cx.out.commands);
         }
         Ok(())
+    }
+
+    /// Why the target takes no more messages in this attempt.
+    pub fn refusal(&self) -> Option<&str> {
+        self.refusal.as_ref().map(|(reason, _)| reason.as_str())
     }
 
     pub fn deadline(&self) -> Option<Instant> {
@@ -265,7 +286,7 @@ impl Transfer {
 
     /// Sends until a delivery, a window of a body, credit or an answer is missing. A large message that has begun is
     /// completed even if no more messages are taken.
-    fn send(&mut self, is_taking: bool, cx: &mut Context<'_>) -> Result<(), AddressFull> {
+    fn send(&mut self, is_taking: bool, cx: &mut Context<'_>) -> Result<(), Obstacle> {
         let Some(producer) = &mut self.producer else {
             return Ok(());
         };
@@ -277,6 +298,11 @@ impl Transfer {
             && producer.has_credit(producer.encoder.address(&next.message), cx)?
             && let Some(delivery) = self.source.waiting.pop_front()
         {
+            if (self.discarded_routing)
+                .is_some_and(|it| producer.encoder.routing(&delivery.message) == Some(it))
+            {
+                return Err(Obstacle(OTHER_ROUTING_TYPE.to_owned()));
+            }
             let sent = Sent {
                 delivery: delivery.delivery,
                 size: delivery.message.whole_size(),
@@ -287,6 +313,9 @@ impl Transfer {
             let encoded = match &self.routes {
                 None => producer.encoder.encode(&delivery, download, cx.now, cx.out),
                 Some(routes) => {
+                    if let Some(reason) = routes.obstacle(&delivery.message) {
+                        return Err(Obstacle(reason.clone()));
+                    }
                     let route = routes.of(&delivery.message);
                     let route = route.as_ref().map(|(header, ids)| (*header, &ids[..]));
                     (producer.encoder).encode_routed(
@@ -324,13 +353,15 @@ impl Transfer {
 
 impl Producer {
     /// One packet may overdraw the credit, so that the first message to an address does not wait for a round trip.
-    fn has_credit(&self, address: &Arc<str>, cx: &mut Context<'_>) -> Result<bool, AddressFull> {
+    fn has_credit(&self, address: &Arc<str>, cx: &mut Context<'_>) -> Result<bool, Obstacle> {
         let Some(window) = self.window else {
             return Ok(true);
         };
         let credit = cx.client.credit(self.session, address);
         if credit.is_refused {
-            return Err(AddressFull(Arc::clone(address)));
+            return Err(Obstacle(format!(
+                "the address {address} is full at the target"
+            )));
         }
         if credit.balance < 0 {
             // The last grant may not have covered the overdraft.
@@ -350,7 +381,7 @@ impl Producer {
     }
 
     /// Continues the large message. Returns whether it is complete, or there is none.
-    fn send_parts(&mut self, cx: &mut Context<'_>) -> Result<bool, AddressFull> {
+    fn send_parts(&mut self, cx: &mut Context<'_>) -> Result<bool, Obstacle> {
         while let Some(large) = &self.large {
             if !self.has_credit(&large.address, cx)? || !self.send_part(cx) {
                 return Ok(false);

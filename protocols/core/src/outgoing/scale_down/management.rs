@@ -32,8 +32,37 @@ pub(in crate::outgoing) enum Purpose {
     Address(Arc<CreateQueue>),
     Enabled(Arc<CreateQueue>),
     QueueId(Arc<CreateQueue>),
+    /// Artemis and Hind 0.2.0 confirm a message that a full address drops.
+    FullPolicy(Arc<CreateQueue>),
+    /// The address would drop. The request succeeds on a Hind that pages moved messages instead.
+    Release(Arc<CreateQueue>),
     DuplicateIds,
     Bindings,
+    /// Only as a result: a request about this queue has failed, for this reason.
+    Failed(Arc<CreateQueue>, String),
+}
+
+/// Why the messages of a queue are not sent to an address that may drop them.
+pub(super) fn drop_fault(queue: &CreateQueue) -> String {
+    format!(
+        "the target would discard messages unnoticed if its address {} were full; set that address's policy to PAGE or FAIL \
+         for the scale-down",
+        queue.address
+    )
+}
+
+/// Whether the result of [`Purpose::FullPolicy`] has a policy `DROP`.
+pub(super) fn may_drop(result: &Json) -> bool {
+    let settings = result.as_text().and_then(|it| Json::parse(it).ok());
+    let policies = [
+        "addressFullMessagePolicy",
+        "pageFullMessagePolicy",
+        "diskFullMessagePolicy",
+    ];
+    let policy = |name| settings.as_ref()?.get(name)?.as_text();
+    policies
+        .into_iter()
+        .any(|name| policy(name) == Some("DROP"))
 }
 
 /// A session of its own for management.
@@ -118,6 +147,32 @@ impl Management {
         self.ask(Purpose::QueueId(queue()), &resource, "ID", None, cx);
     }
 
+    /// Asks for the settings of a queue's address.
+    pub fn find_policy(&mut self, queue: &Arc<CreateQueue>, cx: &mut Context<'_>) {
+        let (purpose, address) = (
+            Purpose::FullPolicy(Arc::clone(queue)),
+            (&queue.address).into(),
+        );
+        self.ask(
+            purpose,
+            "broker",
+            "getAddressSettingsAsJSON",
+            Some(vec![address]),
+            cx,
+        );
+    }
+
+    /// Calls an operation that Hind has had since 0.3.0.
+    pub fn find_release(&mut self, queue: Arc<CreateQueue>, cx: &mut Context<'_>) {
+        self.ask(
+            Purpose::Release(queue),
+            "broker",
+            "listClusterNodes",
+            Some(Vec::new()),
+            cx,
+        );
+    }
+
     /// Adds ids to a duplicate cache. Hind takes the bytes of an id as a list of numbers. Artemis takes a string, and compares its
     /// bytes with the UTF-16 of a text id; only ASCII survives that.
     pub fn remember(&mut self, ids: &DuplicateIds, cx: &mut Context<'_>) {
@@ -186,7 +241,7 @@ impl Management {
     /// Handles a delivery that cost `size` bytes of credit, and returns the result of the oldest request.
     ///
     /// # Errors
-    /// The request has failed, or the delivery is no reply.
+    /// A request that is about no queue has failed, or the delivery is no reply.
     pub fn receive(
         &mut self,
         packet: &Packet,
@@ -215,17 +270,26 @@ impl Management {
             return Ok((purpose, result));
         }
         let reason = String::from_iter(result.to_word().chars().take(REASON_MAX));
-        Err(failed(match purpose {
-            Purpose::NodeId => format!("the target does not state its node id: {reason}"),
-            Purpose::DuplicateIds => format!("the target refused duplicate ids: {reason}"),
-            Purpose::Bindings => format!("the target does not list its bindings: {reason}"),
+        let end = |what| Err(failed(format!("the target {what}: {reason}")));
+        let (reason, queue) = match purpose {
+            Purpose::NodeId => return end("does not state its node id"),
+            Purpose::DuplicateIds => return end("refused duplicate ids"),
+            Purpose::Bindings => return end("does not list its bindings"),
+            Purpose::Release(it) => (drop_fault(&it), it),
+            Purpose::FullPolicy(it) => (
+                format!("the target does not state its address settings: {reason}"),
+                it,
+            ),
             Purpose::Create(it)
             | Purpose::Address(it)
             | Purpose::Enabled(it)
-            | Purpose::QueueId(it) => {
-                format!("cannot create queue {} at the target: {reason}", it.queue)
-            }
-        }))
+            | Purpose::QueueId(it)
+            | Purpose::Failed(it, _) => (
+                format!("cannot create queue {} at the target: {reason}", it.queue),
+                it,
+            ),
+        };
+        Ok((Purpose::Failed(queue, reason), Json::Null))
     }
 }
 

@@ -35,7 +35,7 @@ use crate::codec::Packet;
 use crate::codec::packet::cluster::ScaleDownAnnouncement;
 use crate::forwarded::Encoder;
 use branch::Branch;
-use management::{Management, Purpose};
+use management::{Management, Purpose, drop_fault, may_drop};
 
 /// The most management requests without a reply.
 const REQUESTS_MAX: usize = 128;
@@ -61,6 +61,8 @@ pub(super) struct ScaleDown {
     target: Option<Arc<str>>,
     /// The ids of the target's queues that were needed so far.
     ids: BTreeMap<Arc<str>, u64>,
+    /// The target's queues that cannot take messages, each with the first reason.
+    unusable: BTreeMap<Arc<str>, String>,
     /// The queues that are still to be created, and whether their id is needed.
     uncreated: VecDeque<(Arc<CreateQueue>, bool)>,
     work: Work,
@@ -103,6 +105,7 @@ impl ScaleDown {
             sessions: None,
             target: None,
             ids: BTreeMap::new(),
+            unusable: BTreeMap::new(),
             uncreated: VecDeque::new(),
             work: Work::Idle,
             transfer: Transfer::new(
@@ -143,16 +146,23 @@ impl ScaleDown {
             }
             Purpose::Address(it) if result.as_text() != Some(&it.address) => {
                 let (queue, address) = (&it.queue, &it.address);
-                return Err(failed(format!(
-                    "the target's queue {queue} is not on address {address}"
-                )));
+                let reason = format!(
+                    "the target's queue {queue} is not on address {address}; delete or move one of the two"
+                );
+                self.refuse(&it, reason, cx);
             }
             Purpose::Enabled(it) if result.as_flag() == Some(false) => {
-                return Err(failed(format!(
-                    "the target's queue {} is disabled",
-                    it.queue
-                )));
+                self.refuse(
+                    &it,
+                    format!("the target's queue {} is disabled; enable it", it.queue),
+                    cx,
+                );
             }
+            Purpose::FullPolicy(it) if may_drop(result) => match cx.client.hind_node_id() {
+                Some(_) => self.sessions().management.find_release(it, cx),
+                None => self.refuse(&it, drop_fault(&it), cx),
+            },
+            Purpose::Failed(it, reason) => self.refuse(&it, reason, cx),
             Purpose::QueueId(it) => {
                 let id = result
                     .as_number()
@@ -162,6 +172,22 @@ impl ScaleDown {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Notes that a queue of the target cannot take messages.
+    fn refuse(&mut self, queue: &CreateQueue, reason: String, cx: &mut Context<'_>) {
+        let queue = Arc::clone(&queue.queue);
+        let reason = self
+            .unusable
+            .entry(Arc::clone(&queue))
+            .or_insert(reason)
+            .clone();
+        let is_final = true;
+        cx.report(Report::QueueRefused {
+            queue,
+            reason,
+            is_final,
+        });
     }
 
     fn establish(&mut self, node_id: Arc<str>, cx: &mut Context<'_>) -> Step {
@@ -190,6 +216,9 @@ impl ScaleDown {
                 Vec::new()
             }
             scale_down::Step::Drain(_, Destination::Queue(it) | Destination::WildcardQueue(it)) => {
+                if !self.ids.contains_key(&it.queue) {
+                    self.sessions().management.find_policy(it, cx);
+                }
                 vec![it]
             }
             scale_down::Step::Drain(_, Destination::Replaced(all)) => all.values().collect(),
@@ -213,9 +242,20 @@ impl ScaleDown {
         self.work = Work::Management { step, is_finished };
     }
 
+    /// A branch moves whole, so it needs every queue that it acknowledges a message of.
+    fn check_branch(&self, step: &scale_down::Step) -> Step {
+        let scale_down::Step::Prepare(_, messages) = step else {
+            return Ok(());
+        };
+        let mut queues = messages.iter().filter_map(|it| it.acknowledged_on.as_ref());
+        let reason = queues.find_map(|it| self.unusable.get(&it.queue));
+        reason.map_or(Ok(()), |it| Err(failed(it)))
+    }
+
     /// Begins a step whose queues are known. Returns [`Work::Idle`] if that completes it.
     fn begin(&mut self, step: scale_down::Step, cx: &mut Context<'_>) -> Work {
         match step {
+            scale_down::Step::Drain(queue, _) if self.unusable.contains_key(&queue) => Work::Idle,
             scale_down::Step::Drain(queue, destination) => {
                 let routes = self.routes(&queue, &destination);
                 let mut forward = forward(&self.task, queue);
@@ -267,7 +307,14 @@ impl ScaleDown {
                 header: SCALE_DOWN_TO,
             },
             Destination::Replaced(all) => {
-                let ids = all.iter().map(|(former, it)| (*former, id(it))).collect();
+                let usable = |it: &CreateQueue| match self.unusable.get(&it.queue) {
+                    Some(reason) => Err(reason.clone()),
+                    None => Ok(id(it)),
+                };
+                let ids = all
+                    .iter()
+                    .map(|(former, it)| (*former, usable(it)))
+                    .collect();
                 Routes::Replaced { property, ids }
             }
         }
@@ -382,7 +429,10 @@ impl Job for ScaleDown {
             Work::Management {
                 is_finished: true, ..
             } => Work::Idle,
-            Work::Management { step, .. } => self.begin(step, cx),
+            Work::Management { step, .. } => {
+                self.check_branch(&step)?;
+                self.begin(step, cx)
+            }
             other => other,
         };
         let is_done = match &mut self.work {
@@ -408,6 +458,13 @@ impl Job for ScaleDown {
     }
 
     fn end(&mut self, cx: &mut Context<'_>) {
+        if let Some(reason) = self.transfer.refusal() {
+            cx.report(Report::QueueRefused {
+                queue: Arc::clone(&self.transfer.forward().queue),
+                reason: reason.to_owned(),
+                is_final: false,
+            });
+        }
         self.transfer.end(cx);
         cx.client.close_sessions(&mut cx.out.bytes);
     }

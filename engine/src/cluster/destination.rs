@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The queues that a message on a store-and-forward queue is meant for.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::QueueId;
+use hind_model::message::properties::{ROUTE_TO, ROUTED_ANYCAST};
+use hind_model::message::{Message, Value};
+use hind_model::ordered::OrderedSet;
+
+use super::Cluster;
+use crate::queue::Queue;
+use crate::state::State;
+
+/// A queue of another node.
+#[derive(Clone, Debug)]
+pub(crate) struct Destination {
+    pub queue: Arc<str>,
+    pub address: Arc<str>,
+    pub routing: RoutingType,
+    /// It ends with its consumers.
+    pub is_volatile: bool,
+}
+
+impl Cluster {
+    /// The queues that a message on `queue` names, as far as they are known. `None`: it is not on its way to another node.
+    pub(crate) fn destinations(
+        &self,
+        queue: &Queue,
+        message: &Message,
+    ) -> Option<Vec<Destination>> {
+        let name = queue
+            .is_internal()
+            .then(|| [ROUTE_TO, queue.name()].concat())?;
+        let Value::Bytes(ids) = message.properties.get(&name)? else {
+            return None;
+        };
+        let ids = OrderedSet::from_iter(ids.as_chunks().0.iter().map(|it| u64::from_be_bytes(*it)));
+        let (address, only) = split_fqqn(&message.address);
+        let address = Arc::from(address);
+        let is_anycast = match message.properties.get(ROUTED_ANYCAST) {
+            Some(value) => value == Value::Boolean(true),
+            None => message
+                .asked_routing()
+                .map_or(message.published.is_none(), |it| it == 1),
+        };
+        let unstated = if is_anycast {
+            RoutingType::Anycast
+        } else {
+            RoutingType::Multicast
+        };
+        let bindings = self
+            .bindings
+            .reach(&address)
+            .flat_map(|(_, it)| self.bindings.of(it));
+        let named = bindings.filter(|binding| {
+            ids.contains(&binding.announced.id)
+                && self
+                    .member_of(binding)
+                    .is_some_and(|it| it.queue == queue.id())
+        });
+        let mut all = Vec::from_iter(named.map(|it| Destination {
+            queue: it.announced.queue_name().into(),
+            address: it.announced.address.clone(),
+            routing: it.announced.routing.unwrap_or(unstated),
+            is_volatile: it.announced.is_volatile(),
+        }));
+        // A restart forgets the anycast queues of other nodes. They are usually named like their address.
+        if is_anycast
+            && all.len() < ids.len()
+            && all.iter().all(|it| it.routing != RoutingType::Anycast)
+        {
+            all.push(Destination {
+                queue: only.map_or_else(|| address.clone(), Arc::from),
+                address: address.clone(),
+                routing: RoutingType::Anycast,
+                is_volatile: false,
+            });
+        }
+        Some(all)
+    }
+
+    /// The queues that the copies of a dead or expired message name as their origin, one copy each. `None`: it is unknown.
+    pub(crate) fn origins(&self, queue: &Queue, message: &Message) -> Vec<Option<Arc<str>>> {
+        match self.destinations(queue, message) {
+            None => vec![Some(queue.name().clone())],
+            Some(all) if all.is_empty() => vec![None],
+            Some(all) => all.into_iter().map(|it| Some(it.queue)).collect(),
+        }
+    }
+
+    /// The local queue or remote binding that takes a message in place of a queue that is gone: another anycast queue of the
+    /// address, or a subscription of the same name. One with a consumer is preferred, and then a local one.
+    pub(crate) fn substitute(
+        &self,
+        state: &State,
+        gone: &Destination,
+        message: &Message,
+    ) -> Option<QueueId> {
+        let is_anycast = gone.routing == RoutingType::Anycast;
+        let is_any = is_anycast && split_fqqn(&message.address).1.is_none();
+        let address = state.addresses.named(&gone.address).filter(|_| is_any);
+        let others = address
+            .into_iter()
+            .flat_map(|it| &it.queues)
+            .filter_map(|id| state.queues.get(*id));
+        let local = others.chain(state.queues.named(&gone.queue)).filter(|it| {
+            *it.address_name() == gone.address
+                && it.routing() == gone.routing
+                && it.accepts(message, || None)
+        });
+        let local = local.map(|it| {
+            (
+                (self.precedence_of(it), !it.consumers().is_empty(), 2),
+                it.id(),
+            )
+        });
+        let name = if is_anycast {
+            &gone.address
+        } else {
+            &gone.queue
+        };
+        let namesakes = self.bindings.namesakes(&gone.address, name).into_iter();
+        let remote = namesakes
+            .flat_map(|it| self.bindings.of(it))
+            .filter(|binding| {
+                binding
+                    .announced
+                    .routing
+                    .is_none_or(|it| it == gone.routing)
+                    && (is_any || *binding.announced.queue_name() == *gone.queue)
+                    && binding.filter.as_ref().is_none_or(|it| it.matches(message))
+                    && self.member_of(binding).is_some_and(|it| !it.is_forgotten)
+            });
+        let remote = remote.map(|it| {
+            let is_reachable = self.is_reachable(it);
+            let is_wanted = is_reachable && it.consumers.take(message);
+            (
+                (
+                    self.remote_precedence(it),
+                    is_wanted,
+                    u8::from(is_reachable),
+                ),
+                it.id,
+            )
+        });
+        Some(local.chain(remote).max_by_key(|(rank, _)| *rank)?.1)
+    }
+
+    /// A remote queue of this name that the address reaches; a reachable one if there is any.
+    pub(crate) fn remote_queue(&self, address: &Arc<str>, queue: &str) -> Option<QueueId> {
+        let bindings = self
+            .bindings
+            .reach(address)
+            .flat_map(|(_, it)| self.bindings.of(it));
+        let named = bindings
+            .filter(|it| it.announced.queue_name() == queue && self.member_of(it).is_some());
+        Some(named.max_by_key(|it| self.is_reachable(it))?.id)
+    }
+}

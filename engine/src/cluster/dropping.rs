@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Tells the members of the queues whose address is full and has the policy `DROP`.
+//!
+//! A forwarded message is never dropped, because its producer has been answered. So the members apply that policy instead,
+//! when a producer sends. Otherwise a slow subscriber would fill this node's disk.
+
+use hind_model::id::{AddressId, QueueId};
+
+use super::Cluster;
+use super::notification::BINDING_UPDATED;
+use crate::address::full_policy::Admission;
+use crate::context::Context;
+use crate::paging::PageStore;
+use crate::turn::Turn;
+
+impl Cluster {
+    /// Announces those of a forwarded message's queues that would have dropped it.
+    pub(crate) fn announce_dropping(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        queues: &[QueueId],
+        turn: &mut Turn<'_>,
+    ) {
+        for id in queues {
+            if let Some(address) = cx.state.queues.get(*id).map(|it| it.address_id())
+                && drops(cx, pages, address)
+                && self.dropping.entry(address).or_default().insert(*id)
+            {
+                self.announce_queue(cx, pages, *id, BINDING_UPDATED, turn);
+            }
+        }
+    }
+
+    /// Announces the queues that have capacity again.
+    pub(crate) fn review_dropping(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let free = self.dropping.keys().filter(|id| !drops(cx, pages, **id));
+        for address in Vec::from_iter(free.copied()) {
+            for id in self.dropping.remove(&address).unwrap_or_default() {
+                self.announce_queue(cx, pages, id, BINDING_UPDATED, turn);
+            }
+        }
+    }
+}
+
+fn drops(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
+    cx.state.addresses.get(id).is_some_and(|address| {
+        let page_limit = pages.page_limit_policy(&cx.state, id);
+        address.admission(page_limit, || cx.is_globally_full()) == Admission::Drop
+    })
+}

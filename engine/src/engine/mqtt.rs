@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Passes MQTT's commands to the sessions of this node, once a session is here.
+
+use hind_model::command::{ClientSessionCommand, Command};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::message::Message;
+
+use super::Engine;
+use crate::mqtt_session::attach::run_session_timers;
+use crate::roaming::{Action, Connect, Envelope};
+use crate::routing::bridge_id;
+use crate::turn::Turn;
+
+impl Engine {
+    pub(super) fn mqtt_command(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        command: ClientSessionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        match command {
+            ClientSessionCommand::Attach(attach) => {
+                let connect = Connect {
+                    from,
+                    session,
+                    attach,
+                };
+                if let Some(connect) = self.roaming.admit(&mut router!(self), connect, turn) {
+                    self.carry_out(Action::Attach(connect), turn);
+                }
+            }
+            ClientSessionCommand::Leave { .. }
+                if !self.close_surplus_consumers(from, false, turn) =>
+            {
+                self.deferred
+                    .repeat(from, Command::ClientSession(session, command));
+            }
+            command => self.mqtt_sessions.client_session(
+                &mut router!(self),
+                &mut self.flow,
+                &mut self.purges,
+                (from, session),
+                command,
+                turn,
+            ),
+        }
+    }
+
+    /// Handles a message that only Hind members exchange.
+    pub(super) fn apply_shared_mqtt(
+        &mut self,
+        (from, session): (ConnectionId, SessionId),
+        message: &Message,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let Some(envelope) = Envelope::of(message) else {
+            self.cluster
+                .apply_shared_mqtt(&mut self.cx, from, message, turn);
+            return Ok(());
+        };
+        match bridge_id::remember(&mut self.cx, from, session, message, turn)? {
+            Some(unit) => {
+                self.roaming
+                    .receive(&mut router!(self), envelope, (from, message, unit), turn)
+            }
+            None => self.cx.wait_for_everything(from, turn),
+        }
+        Ok(())
+    }
+
+    pub(super) fn continue_roaming(&mut self, turn: &mut Turn<'_>) {
+        while let Some(action) = self.roaming.proceed(&mut router!(self), turn) {
+            self.carry_out(action, turn);
+        }
+    }
+
+    fn carry_out(&mut self, action: Action, turn: &mut Turn<'_>) {
+        let (router, flow, sessions) =
+            (&mut router!(self), &mut self.flow, &mut self.mqtt_sessions);
+        match action {
+            Action::Attach(it) => {
+                sessions.attach(router, flow, it.from, it.session, *it.attach, turn)
+            }
+            // It has closed in time, and its last packets still count.
+            Action::Disconnect(holder) if self.deferred.is_leaving(holder) => {}
+            Action::Disconnect(holder) => {
+                sessions.disconnect_session(router, flow, &mut self.purges, holder, turn)
+            }
+            Action::Expire(session) => run_session_timers(router, flow, session, turn),
+        }
+    }
+}
