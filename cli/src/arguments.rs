@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::commands::{manage, properties, upgrade, why};
+use crate::commands::{cluster, manage, properties, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -49,6 +49,9 @@ pub enum Command {
     /// Lock coordinators of a running broker: list, start, stop.
     #[command(subcommand)]
     Lock(lock::Command),
+    /// The cluster of a running broker: nodes, forget.
+    #[command(subcommand)]
+    Cluster(cluster::Command),
     /// Queues of a running broker: create, update, delete, purge, pause, resume, stat.
     #[command(subcommand)]
     Queue(queue::Command),

@@ -12,6 +12,17 @@ pub struct Table {
 }
 
 impl Table {
+    /// The lines of a table whose columns are as wide as their longest cells.
+    pub fn fitted<const N: usize>(titles: [&str; N], rows: &[[&str; N]]) -> Vec<String> {
+        let rows = || [&titles].into_iter().chain(rows);
+        let width = |column: usize| rows().map(|row| row[column].chars().count()).max();
+        let table = Self {
+            widths: (0..N).filter_map(width).collect(),
+            centred: vec![false; N],
+        };
+        rows().flat_map(|row| table.row(row)).collect()
+    }
+
     /// A row of texts, as lines.
     pub fn row(&self, cells: &[&str]) -> Vec<String> {
         let cells: Vec<Vec<String>> = cells

@@ -106,13 +106,8 @@ fn show(locks: &[Lock]) {
         .iter()
         .map(|lock| [&*lock.name, &*lock.id, &*lock.status])
         .collect();
-    let rows = [TITLES].into_iter().chain(rows);
-    let widths = |column: usize| rows.clone().map(|row| row[column].chars().count()).max();
-    let table = Table {
-        widths: (0..3).filter_map(widths).collect(),
-        centred: vec![false; 3],
-    };
-    let lines = rows.clone().flat_map(|row| table.row(&row));
-    lines.for_each(|line| print_line!("{line}"));
+    for line in Table::fitted(TITLES, &rows) {
+        print_line!("{line}");
+    }
     print_line!("");
 }

@@ -5,6 +5,7 @@ pub(crate) mod activation;
 pub(crate) mod address;
 pub(crate) mod browser;
 pub(crate) mod check;
+pub(crate) mod cluster;
 pub(crate) mod completion;
 pub(crate) mod consumer;
 pub(crate) mod create;

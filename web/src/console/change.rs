@@ -81,6 +81,7 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
                 ));
             }
         },
+        ("/node", "forget") => Some(forget_node(cx)),
         _ => of_client(cx),
     };
     let change = change.ok_or_else(|| Fault::new(Cause::NoResource, "There is no such action."))?;
@@ -222,6 +223,24 @@ fn of_messages(cx: &Context<'_>, queue: Resource, verb: &str) -> Result<Option<C
         ),
         _ => change,
     }))
+}
+
+fn forget_node(cx: &Context<'_>) -> Change {
+    let node = cx.parameters.get("node");
+    let report = Report::Sentence(format!("Forgot the node {}.", text::name(node)));
+    let change = Change::new(
+        Resource::broker(),
+        "forgetNode",
+        vec![node.into()],
+        report,
+        cx.plain_url("/"),
+    );
+    let consequence = "It leaves the topology, and the messages that wait for it are routed anew. Do this only if it is gone for good.";
+    change.asking(
+        "Forget",
+        format!("Forget the node {}?", text::name(node)),
+        consequence,
+    )
 }
 
 fn of_client(cx: &Context<'_>) -> Option<Change> {

@@ -9,7 +9,8 @@ use super::history::{BROKER_SPAN, Counters};
 use super::list::Selection;
 use super::page::Page;
 use super::queues::QUEUES;
-use super::table::Table;
+use super::record::Record;
+use super::table::{Cell, Heading, Table};
 use super::text;
 use super::topology::Topology;
 use super::widget::{Columns, Facts, Html, Link, Notice, Tile, Tiles};
@@ -61,6 +62,9 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     // A user may be allowed to read the totals, and neither the bridges nor the list.
     let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
     page.add(&node(cx.visit.status, &bridges));
+    if let Some(nodes) = cluster_nodes(cx).await.ok().filter(|it| it.rows.len() > 1) {
+        page.add(&nodes);
+    }
     if let Ok(longest) = longest_queues(cx).await {
         page.add(&longest);
     }
@@ -130,6 +134,39 @@ fn node(status: &Status, bridges: &[BridgeState]) -> Columns {
         left: Html::of(&Topology::new(status, bridges)),
         right: Facts::of("Broker", facts),
     }
+}
+
+async fn cluster_nodes(cx: &Context<'_>) -> Result<Table, Fault> {
+    let broker = Resource::broker();
+    let listing = cx
+        .management
+        .invoke(&broker, "listClusterNodes", Vec::new())
+        .await?;
+    let row = |node: Record| {
+        let can_forget = node.text("state") == "unreachable" && cx.may(&broker, "forgetNode");
+        let fixed = cx.returning().with("node", &node.text("nodeID"));
+        let button = cx.button("Forget", "/node/forget", &fixed).destructive();
+        let mut cells = Vec::from(
+            ["nodeID", "state", "primary", "backup"].map(|it| Cell::name(&node.text(it))),
+        );
+        cells.extend([
+            Cell::count(node.number("messagesWaiting")),
+            Cell::buttons(can_forget.then_some(button)),
+        ]);
+        cells
+    };
+    let labels = ["Node", "State", "Primary", "Backup", "Messages waiting", ""];
+    Ok(Table {
+        title: "Cluster nodes".to_owned(),
+        headings: labels
+            .map(|it| Heading::fixed(it, it == "Messages waiting"))
+            .into(),
+        rows: Record::items(&Record::parse(&listing)?.0)
+            .into_iter()
+            .map(row)
+            .collect(),
+        ..Table::default()
+    })
 }
 
 async fn longest_queues(cx: &Context<'_>) -> Result<Table, Fault> {

@@ -144,6 +144,7 @@ fn a_destructive_change_needs_a_post_with_its_confirmation() {
         "/connection/close",
         "/consumer/close",
         "/mqtt/delete",
+        "/node/forget",
     ] {
         let confirmed = "name=q&scope=all&target=r&confirmed=yes";
         assert_eq!(
