@@ -56,6 +56,10 @@ pub enum Planted {
     /// The bridges of a backup are given another node id than those of its primary. The same as a duplicate id that is made
     /// from the broker instead of the node.
     ChangesDuplicateIdAtFailover,
+    /// A message from another node expires at once if its queue is full. The same as `DROP` for a message that is moved.
+    DropsMovedMessages,
+    /// The queued messages of an MQTT session lose their mark on the way to another node, which ignores them.
+    MovesSessionWithoutMessages,
     /// To a replica that has been replaced, a passive third broker seems to be its last peer, and to consent. The same as
     /// an election in which the vote of any broker counts.
     ElectsReplacedReplica,
@@ -65,7 +69,7 @@ pub enum Planted {
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 20] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -82,6 +86,8 @@ impl Planted {
         Self::DeliversAfterHandOver,
         Self::AcknowledgesBeforeConfirmation,
         Self::ChangesDuplicateIdAtFailover,
+        Self::DropsMovedMessages,
+        Self::MovesSessionWithoutMessages,
         Self::ElectsReplacedReplica,
         Self::TakesClosedPortForDeath,
     ];
@@ -121,7 +127,10 @@ impl Planted {
     pub fn is_of_clusters(self) -> bool {
         matches!(
             self,
-            Self::AcknowledgesBeforeConfirmation | Self::ChangesDuplicateIdAtFailover
+            Self::AcknowledgesBeforeConfirmation
+                | Self::ChangesDuplicateIdAtFailover
+                | Self::DropsMovedMessages
+                | Self::MovesSessionWithoutMessages
         )
     }
 
@@ -145,6 +154,8 @@ impl Planted {
             | Self::DeliversAfterHandOver
             | Self::AcknowledgesBeforeConfirmation
             | Self::ChangesDuplicateIdAtFailover
+            | Self::DropsMovedMessages
+            | Self::MovesSessionWithoutMessages
             | Self::ElectsReplacedReplica
             | Self::TakesClosedPortForDeath => {}
             Self::ForgetsAcknowledgements

@@ -423,6 +423,22 @@ fn clusters_under_faults_deliver_each_message_once_and_come_to_rest_for_all_seed
 }
 
 #[test]
+fn full_addresses_forgotten_nodes_and_roaming_clients_lose_nothing_for_all_seeds() {
+    let kinds = [
+        cluster::FIRST_FULL_SEED,
+        cluster::FIRST_FORGETTING_SEED,
+        cluster::FIRST_ROAMING_SEED,
+    ];
+    let expected = [
+        "cluster.dropped_at_producer",
+        "cluster.rerouted_after_forgetting",
+        "cluster.session_resumed",
+        "check.roaming_promises_kept",
+    ];
+    assert_met(&pass_kinds(&kinds, &expected), &expected);
+}
+
+#[test]
 fn a_scale_down_under_faults_delivers_each_message_once_for_all_seeds() {
     let expected = [
         "cluster.fault_in_scale_down",
@@ -571,11 +587,28 @@ fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
 
 #[test]
 fn planted_bugs_in_forwarding_are_found() {
-    for (planted, check) in [
-        (Planted::AcknowledgesBeforeConfirmation, "no_loss"),
-        (Planted::ChangesDuplicateIdAtFailover, "duplicates"),
+    for (planted, first, check) in [
+        (
+            Planted::AcknowledgesBeforeConfirmation,
+            cluster::FIRST_SEED,
+            "no_loss",
+        ),
+        (
+            Planted::ChangesDuplicateIdAtFailover,
+            cluster::FIRST_SEED,
+            "duplicates",
+        ),
+        (
+            Planted::DropsMovedMessages,
+            cluster::FIRST_FULL_SEED,
+            "no_loss",
+        ),
+        (
+            Planted::MovesSessionWithoutMessages,
+            cluster::FIRST_ROAMING_SEED,
+            "no_loss",
+        ),
     ] {
-        let first = cluster::FIRST_SEED;
         assert_found(planted, first..first + PLANTED_BUDGET, |seed| {
             violation(seed, planted).is_some_and(|it| it.check == check)
         });

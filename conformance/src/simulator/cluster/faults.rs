@@ -3,6 +3,7 @@
 
 use super::hosts::Hosts;
 use super::layout::Layout;
+use super::model::Model;
 use super::view;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -20,6 +21,8 @@ enum Fault {
     Stop,
     /// The same for the node that scales down.
     ScaleDown,
+    /// The node to forget is killed, and stays down for a while.
+    Loss,
     /// The links from one node to the other are reset.
     Reset,
     /// Traffic between the two nodes is held, in one direction or both.
@@ -39,6 +42,8 @@ pub(super) struct Faults {
     due_since: Option<u64>,
     /// The faults that wait for a scale-down to move messages, or for a member to redirect them.
     for_hand_overs: Vec<Fault>,
+    /// When the operator tells some node to forget the lost one; the next time is last.
+    forget_at: Vec<u64>,
 }
 
 impl Faults {
@@ -67,20 +72,35 @@ impl Faults {
             let kinds = [kill, kill, power_loss, Fault::Reset, Fault::Partition];
             for_hand_overs.extend((0..random.between(0, 4)).map(|_| random.pick(&kinds)));
         }
+        if layout.forgotten.is_some() {
+            planned.push((messages / 10 + random.index(messages / 3), Fault::Loss));
+        }
         planned.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         Self {
             planned,
             due_since: None,
             for_hand_overs,
+            forget_at: Vec::new(),
         }
     }
 
-    /// Injects the next fault if it is due after `sent` messages, and has found a target or waited long enough.
-    pub fn inject(&mut self, sent: usize, hosts: &mut Hosts) {
+    /// Injects the next fault if it is due, and has found a target or waited long enough.
+    pub fn inject(&mut self, model: &mut Model, hosts: &mut Hosts) {
+        let sent = model.messages.len();
+        if self.forget_at.pop_if(|at| *at <= hosts.now).is_some() {
+            let node = hosts.random.index(hosts.layout.nodes());
+            hosts.forget_lost_node(node);
+        }
         self.hit_hand_over(hosts);
         let Some(&(_, fault)) = self.planned.last().filter(|(at, _)| *at <= sent) else {
             return;
         };
+        if let Some(lost) = hosts.layout.forgotten.filter(|_| fault == Fault::Loss) {
+            if hosts.active(lost).is_none() {
+                return;
+            }
+            model.repeatable = sent;
+        }
         let since = *self.due_since.get_or_insert(hosts.now);
         let routes = view::routes_in_flight(hosts);
         let (from, to) = if !routes.is_empty() {
@@ -94,6 +114,11 @@ impl Faults {
         };
         self.planned.pop();
         self.due_since = None;
+        if fault == Fault::Loss {
+            self.forget_at = [2_500, 1_500, 700]
+                .map(|it| hosts.now + it * MILLISECOND)
+                .into();
+        }
         let (from, to) = (machine_of(hosts, from), machine_of(hosts, to));
         hit(fault, from, to, hosts);
     }
@@ -122,8 +147,8 @@ fn machine_of(hosts: &mut Hosts, node: usize) -> usize {
 }
 
 fn hit(fault: Fault, from: usize, to: usize, hosts: &mut Hosts) {
-    let victim = match hosts.layout.leaver {
-        Some(node) if fault == Fault::ScaleDown => machine_of(hosts, node),
+    let victim = match hosts.layout.leaver.or(hosts.layout.forgotten) {
+        Some(node) if matches!(fault, Fault::ScaleDown | Fault::Loss) => machine_of(hosts, node),
         _ => hosts.random.pick(&[from, to]),
     };
     let duration = hosts.random.pick(&[2, 100, 800, 3_000]) * MILLISECOND;
@@ -138,6 +163,10 @@ fn hit(fault: Fault, from: usize, to: usize, hosts: &mut Hosts) {
             // Mostly long enough for the members to redirect their messages, and to forget the node.
             machine.downtime = duration.max(hosts.random.pick(&[0, 800, 3_000]) * MILLISECOND);
             hosts.stop(victim);
+        }
+        Fault::Loss => {
+            machine.downtime = 4_000 * MILLISECOND;
+            hosts.crash(victim, Crash::Kill);
         }
         Fault::Stop => {
             machine.downtime = duration;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use hind_model::address::settings::AddressFullPolicy;
 use hind_model::ha::cluster::MessageLoadBalancing;
 
+use super::{FIRST_FORGETTING_SEED, FIRST_FULL_SEED, FIRST_ROAMING_SEED, FIRST_SCALE_DOWN_SEED};
 use crate::simulator::random::Random;
 
 /// Which nodes connect to which.
@@ -72,6 +73,11 @@ pub(super) struct Layout {
     pub has_grouping: bool,
     /// The single broker that scales down to the first node whenever it is stopped. It is started again.
     pub leaver: Option<usize>,
+    /// The single broker that the others are told to forget while it is down. It returns, so that its messages can be counted.
+    pub forgotten: Option<usize>,
+    /// The target of the Core bridge has the limit and the policy of `tight`, and more messages go to both.
+    pub is_crowded: bool,
+    pub has_devices: bool,
     pub allows_failback: bool,
     pub has_large_messages: bool,
     pub has_transactions: bool,
@@ -83,8 +89,37 @@ impl Layout {
     /// The `id-cache-size` that no run fills.
     pub const AMPLE_CACHE: u32 = 20_000;
 
-    /// Three to five nodes with random features.
-    pub fn drawn(random: &mut Random) -> Self {
+    /// Three to five nodes with random features, and those of the seed's kind.
+    pub fn of_seed(seed: u64, random: &mut Random) -> Self {
+        use AddressFullPolicy::{Block, Drop, Fail, Page};
+        let mut layout = Self::drawn(random);
+        if seed >= FIRST_FULL_SEED && layout.is_chain() {
+            layout.shape = Shape::Mesh;
+        }
+        let has_leaver = match seed {
+            FIRST_SCALE_DOWN_SEED.. => true,
+            FIRST_ROAMING_SEED.. => {
+                layout.has_devices = true;
+                random.chance(25)
+            }
+            FIRST_FORGETTING_SEED.. => {
+                layout.forgotten = Some(layout.single_out());
+                false
+            }
+            FIRST_FULL_SEED.. => {
+                (layout.is_crowded, layout.has_bridge) = (true, true);
+                if let Some(limits) = &mut layout.limits {
+                    limits.full_policy = random.pick(&[Drop, Drop, Fail, Block, Page]);
+                }
+                random.chance(50)
+            }
+            _ => false,
+        };
+        layout.leaver = has_leaver.then(|| layout.single_out());
+        layout
+    }
+
+    fn drawn(random: &mut Random) -> Self {
         let shape = random.weighted(&[
             (5, Shape::Mesh),
             (3, Shape::Introduced),
@@ -120,6 +155,9 @@ impl Layout {
             has_bridge: random.chance(50),
             has_grouping: false,
             leaver: None,
+            forgotten: None,
+            is_crowded: false,
+            has_devices: false,
             allows_failback: random.chance(50),
             has_large_messages: random.chance(50),
             has_transactions: random.chance(50),
@@ -133,12 +171,10 @@ impl Layout {
         layout
     }
 
-    /// Makes the second node scale down. It must reach the first, so a chain becomes a mesh. A group would move with its messages.
-    pub fn add_leaver(&mut self) {
-        if self.is_chain() {
-            self.shape = Shape::Mesh;
-        }
-        (self.pairs[1], self.has_grouping, self.leaver) = (false, false, Some(1));
+    /// Prepares the second node for leaving, and returns it. A group would move with its messages.
+    fn single_out(&mut self) -> usize {
+        (self.pairs[1], self.has_grouping) = (false, false);
+        1
     }
 
     /// Single brokers with default settings, which all list the first one.
@@ -151,6 +187,9 @@ impl Layout {
             has_bridge: false,
             has_grouping: false,
             leaver: None,
+            forgotten: None,
+            is_crowded: false,
+            has_devices: false,
             allows_failback: false,
             has_large_messages: false,
             has_transactions: false,
@@ -199,7 +238,7 @@ impl Layout {
 
     /// Whether a message can move on from a queue on which it could have been delivered.
     pub fn moves_messages(&self) -> bool {
-        self.redistributes() || self.leaver.is_some()
+        self.redistributes() || self.leaver.or(self.forgotten).is_some()
     }
 
     /// Whether a producer can rely on its duplicate ids for the whole run.

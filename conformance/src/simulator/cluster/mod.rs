@@ -10,9 +10,11 @@
 //! ```
 //!
 //! Start reading at `run.rs`. Between nodes, the real outgoing machine talks to the real Core server machine. Clients
-//! send engine commands, because each protocol has seeds of its own.
+//! send engine commands, because each protocol has seeds of its own. Only the MQTT clients that roam send packets.
 
 mod consumer;
+mod device;
+mod devices;
 mod faults;
 pub mod growth;
 mod hosts;
@@ -31,6 +33,15 @@ pub(super) use run::run;
 
 /// The first seed that simulates a cluster.
 pub const FIRST_SEED: u64 = 60_000_000;
+
+/// The first seed of a cluster that moves messages to full addresses of every policy.
+pub const FIRST_FULL_SEED: u64 = 62_000_000;
+
+/// The first seed of a cluster that is told to forget a node.
+pub const FIRST_FORGETTING_SEED: u64 = 63_000_000;
+
+/// The first seed of a cluster with MQTT clients that connect to any node.
+pub const FIRST_ROAMING_SEED: u64 = 64_000_000;
 
 /// The first seed of a cluster in which a node scales down.
 pub const FIRST_SCALE_DOWN_SEED: u64 = 65_000_000;

@@ -38,6 +38,8 @@ pub(super) struct Sent {
     /// Its connection ended during the commit of its transaction, which has several messages.
     pub is_commit_interrupted: bool,
     pub fate: Fate,
+    /// How many messages its broker had dropped when it was sent.
+    pub dropped_before: Option<u64>,
     /// How many processes had ended when it was sent.
     pub processes_ended: u64,
 }
@@ -71,6 +73,8 @@ pub(super) struct Model {
     pub messages: Vec<Sent>,
     /// How many processes have ended so far.
     pub processes_ended: u64,
+    /// The messages below this uid may have reached the forgotten node without its confirmation, and are routed anew all the same.
+    pub repeatable: usize,
     /// By uid and place, for each place that may get the message.
     receipts: BTreeMap<(usize, usize), Receipt>,
     /// The uids of first deliveries in their order, by place, node and producer.
@@ -94,6 +98,7 @@ impl Model {
             places,
             messages: Vec::new(),
             processes_ended: 0,
+            repeatable: 0,
             receipts: BTreeMap::new(),
             sequences: BTreeMap::new(),
             groups: BTreeMap::new(),
@@ -191,7 +196,8 @@ impl Model {
     /// Reports a second copy. A broker that restarts may forget that it has had a non-durable message.
     fn twice(&self, arrival: Arrival, what: &str) -> Result<(), Violation> {
         let sent = &self.messages[arrival.uid];
-        match sent.is_durable || sent.processes_ended == self.processes_ended {
+        let is_remembered = sent.is_durable || sent.processes_ended == self.processes_ended;
+        match is_remembered && arrival.uid >= self.repeatable {
             true => Err(self.violation("duplicates", arrival.uid, arrival.place, what)),
             false => Ok(()),
         }

@@ -10,7 +10,9 @@ use crate::simulator::random::Random;
 pub(super) const ORDERS: &str = "orders";
 /// The same, with a small limit at which it may block or refuse.
 pub(super) const TIGHT: &str = "tight";
-/// The same, with consumers that have selectors.
+/// That limit, in messages.
+pub(super) const TIGHT_MAX: u64 = 12;
+/// As [`ORDERS`], with consumers that have selectors.
 pub(super) const SORTED: &str = "sorted";
 /// The same, for messages of groups. It is not redistributed.
 pub(super) const GROUPED: &str = "grouped";
@@ -111,7 +113,10 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
             queue: format!("subscription{number}").into(),
             address: random.pick(&[TOPIC, TOPIC, "prices.#"]),
             source: TOPIC,
-            node: Some(random.index(layout.nodes())),
+            // The subscriptions of a forgotten node end.
+            node: Some(random.index(layout.nodes()))
+                .filter(|it| Some(*it) != layout.forgotten)
+                .or(Some(0)),
             colour: random.chance(30).then(|| random.pick(&COLOURS)),
             stage: Stage::Planned,
             is_ordered: layout.leaver.is_none(),

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The bugs that can be planted between a node and the machines of its outgoing connections.
+//! The bugs that can be planted between a node and the machines of its connections to other brokers.
 
+use std::sync::Arc;
+
+use hind_ha::Node;
 use hind_model::command::{Command, ConsumerCommand, Deliveries, Outcome, Settle};
 use hind_model::event::{Event, Refusal};
 use hind_model::outgoing::{Dial, Task};
 
 use super::layout::Broker;
+use super::places::{TIGHT, TIGHT_MAX};
 use crate::simulator::planted::Planted;
 
 /// Applies [`Planted::ChangesDuplicateIdAtFailover`] to an attempt of this broker.
@@ -40,5 +44,28 @@ pub(super) fn change_event(planted: Option<Planted>, event: &mut Event) -> Optio
             None
         }
         _ => None,
+    }
+}
+
+/// Applies [`Planted::DropsMovedMessages`] or [`Planted::MovesSessionWithoutMessages`] to what another broker has sent.
+pub(super) fn change_command(planted: Option<Planted>, node: &Node, command: &mut Command) {
+    let (Some(planted), Command::Send(_, send)) = (planted, command) else {
+        return;
+    };
+    let (state, message) = (node.engine().state(), Arc::make_mut(&mut send.message));
+    let is_full = || {
+        state
+            .queues
+            .named(TIGHT)
+            .is_some_and(|it| state.message_count(it.id()) >= TIGHT_MAX)
+    };
+    match planted {
+        Planted::DropsMovedMessages if *message.address == *TIGHT && is_full() => {
+            message.expiration = 1
+        }
+        Planted::MovesSessionWithoutMessages if message.durable => {
+            message.properties = message.properties.without(&["_HIND_Session"]).finish();
+        }
+        _ => {}
     }
 }

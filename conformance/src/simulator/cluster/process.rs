@@ -42,7 +42,7 @@ pub(super) enum Action {
     HaEvent(HaEvent),
 }
 
-/// A connection to or from another broker.
+/// A connection to or from another broker, or from an MQTT client.
 #[derive(Debug)]
 struct Socket {
     machine: Box<dyn Connection>,
@@ -107,8 +107,15 @@ impl Process {
         let node_id = self.node.identity().map(|it| it.node_id.to_string());
         let node_id = node_id.unwrap_or_default().into();
         let machine = hind_core::Connection::new(Arc::clone(&self.core), node_id, now);
-        self.join(id, Box::new(machine), None);
+        self.join((id, "CORE"), Box::new(machine), None);
         self.pass_topology(now, id);
+        self.run_turns(now);
+    }
+
+    /// Accepts a connection of an MQTT client.
+    pub fn accept_mqtt(&mut self, now: Now, id: ConnectionId) {
+        let machine = hind_mqtt::Connection::new(Arc::default(), id, id.0);
+        self.join((id, "MQTT"), Box::new(machine), None);
         self.run_turns(now);
     }
 
@@ -125,7 +132,7 @@ impl Process {
         let (attempt, mut out) = (dial.id, Outbound::default());
         let options = hind_core::outgoing::Options::default();
         let machine = hind_core::outgoing::connection(&dial, &options, now, &mut out);
-        self.join(id, machine, Some(attempt));
+        self.join((id, "CORE"), machine, Some(attempt));
         self.apply(now, id, out);
         self.pass_topology(now, id);
         self.run_turns(now);
@@ -218,7 +225,7 @@ impl Process {
 
     fn join(
         &mut self,
-        id: ConnectionId,
+        (id, protocol): (ConnectionId, &'static str),
         machine: Box<dyn Connection>,
         attempt: Option<OutgoingId>,
     ) {
@@ -229,7 +236,8 @@ impl Process {
             is_reattachable: false,
         };
         self.sockets.insert(id, socket);
-        self.inputs.extend([Input::Connected(id), introduction(id)]);
+        self.inputs
+            .extend([Input::Connected(id), introduction(id, protocol)]);
     }
 
     fn pass_topology(&mut self, now: Now, id: ConnectionId) {
@@ -281,6 +289,9 @@ impl Process {
     fn apply(&mut self, now: Now, id: ConnectionId, mut out: Outbound) {
         while let Some(segment) = out.bytes.pop() {
             self.actions.push_back(Action::Bytes(id, segment));
+        }
+        for command in &mut out.commands {
+            planted::change_command(self.planted, &self.node, command);
         }
         if !out.commands.is_empty() {
             self.inputs.push_back(Input::Client(id, out.commands));
@@ -335,9 +346,9 @@ impl Process {
     }
 }
 
-fn introduction(id: ConnectionId) -> Input {
+fn introduction(id: ConnectionId, protocol: &'static str) -> Input {
     let facts = ConnectionFacts {
-        protocol: "CORE",
+        protocol,
         remote: None,
         local: None,
         proxy: None,

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressFullPolicy;
 use hind_model::command::{Command, Send, TransactionCommand};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket, TransactionId, UploadId};
@@ -93,6 +94,7 @@ impl Producer {
 
     /// Makes a new message.
     fn draw(&self, hosts: &mut Hosts, model: &mut Model, may_be_resent: bool) -> usize {
+        let dropped_before = hosts.dropped(self.connection);
         let (layout, random) = (&hosts.layout, &mut hosts.random);
         let bridged = if layout.has_bridge && self.node == 0 {
             6
@@ -101,7 +103,7 @@ impl Producer {
         };
         let address = random.weighted(&[
             (5, ORDERS),
-            (2, TIGHT),
+            (if layout.is_crowded { 10 } else { 2 }, TIGHT),
             (2, SORTED),
             (2, AUTO),
             (4, TOPIC),
@@ -128,6 +130,7 @@ impl Producer {
             is_resent: false,
             is_commit_interrupted: false,
             fate: Fate::InDoubt,
+            dropped_before,
             processes_ended: model.processes_ended,
         };
         let what = format_args!("sends {} to {address}", model.messages.len());
@@ -232,9 +235,20 @@ impl Producer {
             hosts
                 .trace
                 .line(hosts.now, format_args!("to {}", self.node), what);
-            // The first attempt may have succeeded.
-            if fate == Fate::Confirmed || !model.messages[uid].is_resent {
-                model.messages[uid].fate = fate;
+            let sent = &mut model.messages[uid];
+            let drops = hosts
+                .layout
+                .limits
+                .is_some_and(|it| it.full_policy == AddressFullPolicy::Drop);
+            // Only the producer's own broker may drop a message, and only before it confirms it.
+            if drops
+                && sent.address == TIGHT
+                && (sent.is_resent || hosts.dropped(self.connection) != sent.dropped_before)
+            {
+                hosts.counters.hit("cluster.dropped_at_producer");
+            } else if fate == Fate::Confirmed || !sent.is_resent {
+                // Otherwise the first attempt may have succeeded.
+                sent.fate = fate;
             }
         }
     }

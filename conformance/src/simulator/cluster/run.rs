@@ -5,13 +5,14 @@
 use std::collections::BTreeSet;
 
 use super::consumer::{Consumer, Duty};
+use super::devices::Devices;
 use super::faults::Faults;
 use super::hosts::Hosts;
 use super::layout::Layout;
 use super::model::Model;
 use super::places::{self, ORDERS, Stage};
 use super::producer::Producer;
-use super::{FIRST_SCALE_DOWN_SEED, view};
+use super::view;
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -33,6 +34,7 @@ const POLL: u64 = 50 * MILLISECOND;
 enum Timer {
     Producer(usize),
     Consumer(usize),
+    Device(usize),
 }
 
 #[derive(Debug)]
@@ -41,6 +43,7 @@ struct Run {
     model: Model,
     producers: Vec<Producer>,
     consumers: Vec<Consumer>,
+    devices: Devices,
     timers: BTreeSet<(u64, Timer)>,
     /// `None` once the faults have stopped.
     faults: Option<Faults>,
@@ -71,10 +74,7 @@ pub(in crate::simulator) fn run(options: &Options) -> Result<Report, Failure> {
 impl Run {
     fn new(options: &Options) -> Self {
         let mut random = Random::new(options.seed);
-        let mut layout = Layout::drawn(&mut random);
-        if options.seed >= FIRST_SCALE_DOWN_SEED {
-            layout.add_leaver();
-        }
+        let layout = Layout::of_seed(options.seed, &mut random);
         let model = Model::new(&layout, places::drawn(&layout, &mut random));
         let faults = Faults::drawn(MESSAGES, &layout, &mut random);
         let mut trace = match options.quiet {
@@ -92,6 +92,7 @@ impl Run {
         Self {
             producers: producers.collect(),
             consumers,
+            devices: Devices::default(),
             hosts: Hosts::new(layout, random, trace, options.planted),
             model,
             timers: BTreeSet::new(),
@@ -105,11 +106,14 @@ impl Run {
         self.drain()?;
         let promises = self.model.check_arrivals()?;
         self.model.check_order()?;
+        let readings = self.devices.check_arrivals()?;
+        self.devices.assign(Duty::Leave);
         self.assign(|_| Duty::Leave);
         self.await_rest("all consumers have left")?;
         self.restart_empty()?;
         let counters = &mut self.hosts.counters;
         counters.add("check.promises_kept", promises);
+        counters.add("check.roaming_promises_kept", readings);
         counters.hit("run.seeds");
         let (crossed, ended) = (
             counters.group("crossed"),
@@ -128,9 +132,19 @@ impl Run {
             let after = self.hosts.random.below(20 * MILLISECOND);
             self.hosts.start_after(machine, after);
         }
+        if self.hosts.layout.has_devices {
+            let faults = self.faults.take();
+            self.await_rest("the cluster has formed")?;
+            self.devices.add(&mut self.hosts);
+            let timers = (0..self.devices.all.len()).map(|it| (self.hosts.now, Timer::Device(it)));
+            self.timers.extend(timers);
+            self.await_rest("the devices have subscribed")?;
+            self.devices.assign(Duty::Roam);
+            self.faults = faults;
+        }
         let producers = (0..self.producers.len()).map(Timer::Producer);
         for timer in producers.chain((0..self.consumers.len()).map(Timer::Consumer)) {
-            let at = self.hosts.random.below(600 * MILLISECOND);
+            let at = self.hosts.now + self.hosts.random.below(600 * MILLISECOND);
             self.timers.insert((at, timer));
         }
         self.run_until(|run| {
@@ -138,8 +152,9 @@ impl Run {
             (sent < MESSAGES).then(|| Violation::new("liveness", format!("only {sent} were sent")))
         })?;
         self.faults = None;
+        self.devices.assign(Duty::Drain);
         self.timers
-            .retain(|(_, it)| matches!(it, Timer::Consumer(_)));
+            .retain(|(_, it)| !matches!(it, Timer::Producer(_)));
         for machine in &mut self.hosts.machines {
             machine.actions_left = None;
             machine.downtime = MILLISECOND;
@@ -175,7 +190,7 @@ impl Run {
 
     /// Disconnects all consumers and gives them new duties.
     fn assign(&mut self, duty: impl Fn(&Consumer) -> Duty) {
-        self.timers.clear();
+        self.timers.retain(|(_, it)| matches!(it, Timer::Device(_)));
         for (index, consumer) in self.consumers.iter_mut().enumerate() {
             consumer.disconnect(&mut self.hosts);
             consumer.duty = duty(consumer);
@@ -214,6 +229,7 @@ impl Run {
             .or_else(|| sending().map(|it| Violation::new("liveness", format!("{it:?} waits"))))
             .or_else(|| busy().map(|it| Violation::new("liveness", format!("{it:?} waits"))))
             .or_else(|| view::wrong_binding(&self.hosts, &self.model.places, &self.consumers))
+            .or_else(|| self.devices.unrest(&self.hosts))
     }
 
     /// Runs until there is no `obstacle`. One that stays is a violation.
@@ -265,11 +281,12 @@ impl Run {
             let after = match timer {
                 Timer::Producer(index) => self.producers[index].step(hosts, model),
                 Timer::Consumer(index) => self.consumers[index].step(hosts, model),
+                Timer::Device(index) => self.devices.all[index].step(hosts),
             };
             self.timers.insert((hosts.now + after, timer));
         }
         if let Some(faults) = &mut self.faults {
-            faults.inject(self.model.messages.len(), &mut self.hosts);
+            faults.inject(&mut self.model, &mut self.hosts);
         }
         self.pass_events()
     }
@@ -277,7 +294,16 @@ impl Run {
     /// Passes the brokers' events to their clients.
     fn pass_events(&mut self) -> Result<(), Violation> {
         let (hosts, model) = (&mut self.hosts, &mut self.model);
+        self.devices.pass_packets(hosts)?;
         while let Some((id, event)) = hosts.inbox.pop_front() {
+            if let Some(it) = self
+                .devices
+                .all
+                .iter_mut()
+                .find(|it| it.connection == Some(id))
+            {
+                it.disconnect();
+            }
             model.processes_ended = hosts.counters.get("cluster.process_ended");
             if let Some(it) = self
                 .producers

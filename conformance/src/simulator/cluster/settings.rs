@@ -21,7 +21,9 @@ use hind_model::settings::{
 };
 
 use super::layout::{Broker, Layout, Limits};
-use super::places::{AUTO, BRIDGE_IN, BRIDGE_OUT, GROUPED, ORDERS, SHARED, SORTED, TIGHT, TOPIC};
+use super::places::{
+    AUTO, BRIDGE_IN, BRIDGE_OUT, GROUPED, ORDERS, SHARED, SORTED, TIGHT, TIGHT_MAX, TOPIC,
+};
 use crate::simulator::settings::{LARGE_FROM, ROLE, SEGMENT};
 
 /// Short enough for a partition to outlast them.
@@ -244,18 +246,24 @@ fn address_settings(layout: &Layout, limits: &Limits) -> Matches<AddressSettings
     };
     let tight = AddressSettingsOverrides {
         address_full_policy: Some(limits.full_policy),
-        max_size_messages: Some(Some(12)),
+        max_size_messages: Some(Some(TIGHT_MAX)),
         ..consumed.clone()
     };
     let grouped = AddressSettingsOverrides {
         redistribution_delay: Some(None),
         ..consumed.clone()
     };
-    let others = [ORDERS, SORTED, AUTO, BRIDGE_IN, "prices.#"].map(|it| (it, consumed.clone()));
+    let bridged = if layout.is_crowded { &tight } else { &consumed }.clone();
+    let others = [ORDERS, SORTED, AUTO, "prices.#", "readings.#"].map(|it| (it, consumed.clone()));
     let mut settings = Matches::new(WildcardSyntax::default(), None);
-    for (pattern, overrides) in [("#", all), (TIGHT, tight), (GROUPED, grouped)]
-        .into_iter()
-        .chain(others)
+    for (pattern, overrides) in [
+        ("#", all),
+        (TIGHT, tight),
+        (GROUPED, grouped),
+        (BRIDGE_IN, bridged),
+    ]
+    .into_iter()
+    .chain(others)
     {
         settings.insert(pattern, overrides).expect("a valid match");
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_ha::Node;
 
 use super::consumer::Consumer;
+use super::device;
 use super::hosts::Hosts;
 use super::places::{BRIDGE_OUT, Place};
 use crate::simulator::check::Violation;
@@ -17,7 +18,7 @@ pub(super) fn is_forwarding(name: &str) -> bool {
 }
 
 /// The active brokers, with their nodes.
-fn brokers(hosts: &Hosts) -> impl Iterator<Item = (usize, &Node)> {
+pub(super) fn brokers(hosts: &Hosts) -> impl Iterator<Item = (usize, &Node)> {
     (0..hosts.layout.nodes()).filter_map(|node| Some((node, hosts.node(node)?)))
 }
 
@@ -111,7 +112,8 @@ pub(super) fn wrong_binding(
                 expected.insert(name, usize::from(consumer.is_open));
             }
         }
-        let known = bindings(broker);
+        let mut known = bindings(broker);
+        known.retain(|name, _| !name.starts_with(device::PREFIX));
         let mut names = expected.keys().chain(known.keys());
         let name = names.find(|it| expected.get(*it) != known.get(*it))?;
         let (known, expected) = (known.get(name), expected.get(name));

@@ -36,6 +36,8 @@ pub(in crate::simulator::cluster) struct Machine {
     pub(super) open_since: Option<u64>,
     /// The time from which the operating system answers, with or without a broker.
     pub(super) answers_from: u64,
+    /// The node id of the last process that has ended.
+    pub(super) node_id: Option<String>,
     incarnation: u64,
     wake: Option<u64>,
 }
@@ -50,7 +52,7 @@ impl Machine {
             downtime: MILLISECOND,
             open_since: None,
             answers_from: 0,
-
+            node_id: None,
             incarnation: 0,
             wake: None,
         }
@@ -119,6 +121,8 @@ impl Hosts {
         self.counters.hit("cluster.process_ended");
         let ended = self.incarnation(at);
         let machine = &mut self.machines[at];
+        let identity = machine.process.as_ref().and_then(|it| it.node().identity());
+        machine.node_id = identity.map(|it| it.node_id.to_string());
         (machine.process, machine.open_since, machine.wake) = (None, None, None);
         machine.actions_left = None;
         machine.disk.crash(crash);
@@ -209,6 +213,12 @@ impl Hosts {
     fn execute(&mut self, of: Incarnation, action: Action) {
         match action {
             Action::Disk(request) => self.machines[of.machine].disk.submit(request),
+            Action::Bytes(id, bytes) if self.clients.contains_key(&id) => {
+                self.packets.push_back((id, bytes))
+            }
+            Action::Close(id) if self.clients.remove(&id).is_some() => {
+                self.inbox.push_back((id, None))
+            }
             Action::Bytes(id, bytes) => self.send(id, bytes),
             Action::Close(id) => self.close(id),
             Action::Client(id, event) => self.inbox.push_back((id, Some(event))),
@@ -270,6 +280,10 @@ impl Hosts {
             Notice::ScaleDown(ScaleDownEvent::Redirected { moved, .. }) => {
                 self.counters
                     .add("cluster.redirected_after_scale_down", *moved);
+            }
+            Notice::ScaleDown(ScaleDownEvent::Forgotten { moved, .. }) => {
+                self.counters
+                    .add("cluster.rerouted_after_forgetting", *moved);
             }
             Notice::AddressBlocked { .. } => self.counters.hit("cluster.address_blocked"),
             _ => {}

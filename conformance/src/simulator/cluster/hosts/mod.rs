@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machines of a simulated cluster and the networks between them, driven by one queue of events in virtual time.
 
+mod clients;
 mod links;
 mod machine;
 mod replication;
@@ -11,7 +12,6 @@ use bytes::Bytes;
 use hind_ha::Node;
 use hind_ha::input::Input;
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
-use hind_model::command::Command;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 
@@ -73,6 +73,8 @@ pub(super) struct Hosts {
     pub machines: Vec<Machine>,
     /// Events for clients; `None` ends a connection.
     pub inbox: VecDeque<(ConnectionId, Option<Event>)>,
+    /// Bytes for MQTT clients, which precede the end of their connection in [`Hosts::inbox`].
+    pub packets: VecDeque<(ConnectionId, Bytes)>,
     /// The machine that has last written to a scale-down connection.
     pub handing_over: Option<usize>,
     pub random: Random,
@@ -100,6 +102,7 @@ impl Hosts {
             now: 0,
             machines,
             inbox: VecDeque::new(),
+            packets: VecDeque::new(),
             handing_over: None,
             random,
             counters: Counters::default(),
@@ -173,28 +176,6 @@ impl Hosts {
     pub fn node(&self, node: usize) -> Option<&Node> {
         let process = self.machines[self.active(node)?].process.as_ref();
         process.map(Process::node)
-    }
-
-    /// Connects a client to the active broker of a node.
-    pub fn connect(&mut self, node: usize) -> Option<ConnectionId> {
-        let machine = self.active(node)?;
-        let id = ConnectionId(2 * self.next_number());
-        self.clients.insert(id, machine);
-        self.input(self.incarnation(machine), Input::Connected(id));
-        Some(id)
-    }
-
-    /// Passes a client's commands to its broker, unless the connection has ended.
-    pub fn submit(&mut self, id: ConnectionId, commands: Vec<Command>) {
-        if let Some(&machine) = self.clients.get(&id) {
-            self.input(self.incarnation(machine), Input::Client(id, commands));
-        }
-    }
-
-    pub fn disconnect(&mut self, id: ConnectionId) {
-        if let Some(machine) = self.clients.remove(&id) {
-            self.input(self.incarnation(machine), Input::Disconnected(id));
-        }
     }
 
     /// Holds all traffic from one machine to another until this time.

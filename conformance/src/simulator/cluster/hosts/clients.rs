@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What clients and the operator do with the brokers of a simulated cluster.
+
+use hind_ha::input::Input;
+use hind_ha::query::QueryRequest;
+use hind_model::command::Command;
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::management::{Caller, Query, Resource};
+use hind_model::security::user::Identity;
+
+use super::Hosts;
+
+impl Hosts {
+    /// Connects a client to the active broker of a node.
+    pub fn connect(&mut self, node: usize) -> Option<ConnectionId> {
+        let machine = self.active(node)?;
+        let id = ConnectionId(2 * self.next_number());
+        self.clients.insert(id, machine);
+        self.input(self.incarnation(machine), Input::Connected(id));
+        Some(id)
+    }
+
+    /// Passes a client's commands to its broker, unless the connection has ended.
+    pub fn submit(&mut self, id: ConnectionId, commands: Vec<Command>) {
+        if let Some(&machine) = self.clients.get(&id) {
+            self.input(self.incarnation(machine), Input::Client(id, commands));
+        }
+    }
+
+    pub fn disconnect(&mut self, id: ConnectionId) {
+        if let Some(machine) = self.clients.remove(&id) {
+            self.input(self.incarnation(machine), Input::Disconnected(id));
+        }
+    }
+
+    /// Connects a client to the MQTT machine of a node's active broker.
+    pub fn connect_mqtt(&mut self, node: usize) -> Option<ConnectionId> {
+        let machine = self.active(node)?;
+        let id = ConnectionId(2 * self.next_number());
+        self.clients.insert(id, machine);
+        self.call(self.incarnation(machine), |process, now| {
+            process.accept_mqtt(now, id)
+        });
+        Some(id)
+    }
+
+    /// Passes an MQTT client's bytes to its broker, unless the connection has ended.
+    pub fn write_mqtt(&mut self, id: ConnectionId, bytes: &[u8]) {
+        if let Some(&machine) = self.clients.get(&id) {
+            self.call(self.incarnation(machine), |process, now| {
+                process.bytes(now, id, bytes)
+            });
+        }
+    }
+
+    pub fn close_mqtt(&mut self, id: ConnectionId) {
+        if let Some(&machine) = self.clients.get(&id) {
+            self.call(self.incarnation(machine), |process, now| {
+                process.lost(now, id)
+            });
+        }
+    }
+
+    /// How many messages a client's broker has dropped at full addresses.
+    pub fn dropped(&self, client: Option<ConnectionId>) -> Option<u64> {
+        let process = self.machines[*self.clients.get(&client?)?]
+            .process
+            .as_ref()?;
+        Some(process.node().status().engine.dropped_full)
+    }
+
+    /// Calls `forgetNode` on a node, if that is active.
+    pub fn forget_lost_node(&mut self, node: usize) {
+        let lost = self
+            .machines
+            .iter()
+            .find(|it| Some(it.broker.node) == self.layout.forgotten);
+        let Some((machine, id)) = self
+            .active(node)
+            .zip(lost.and_then(|it| it.node_id.clone()))
+        else {
+            return;
+        };
+        let request = QueryRequest {
+            ticket: Ticket(self.next_number()),
+            caller: Caller {
+                identity: Identity::default(),
+                remote: ([127, 0, 0, 1], 1).into(),
+                needs_permission: false,
+            },
+            query: Query::Invoke(Resource::broker(), "forgetNode".to_owned(), vec![id.into()]),
+        };
+        self.note(machine, format_args!("{:?}", request.query));
+        self.input(self.incarnation(machine), Input::Query(Box::new(request)));
+    }
+}
