@@ -1,13 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Core bridges and cluster bridges between two processes. The scenarios of the ha crate cover retries and failover."""
 
-import json
 import re
-import subprocess
 from pathlib import Path
 
 import pytest
 
+from clustering.members import causes, command
 from support.broker import PASSWORD, USER, acceptor_parameters, changes, core_settings, free_offset, ports_at, wait_until
 from support.jolokia import BROKER, Managed, execute, queue, read
 from support.stomp_py import Client, text
@@ -48,15 +47,6 @@ def count(broker, name):
 
 def wait_for_count(broker, name, expected):
     wait_until(lambda: count(broker, name) == expected, SECONDS, f"{expected} messages on {name}", pause=0.02)
-
-
-def command(broker, *words):
-    login = ["--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", USER, "--password", PASSWORD]
-    return subprocess.run([broker.program, *words, *login], capture_output=True, text=True, timeout=60, check=False)
-
-
-def causes(broker, name):
-    return [finding["cause"] for finding in json.loads(command(broker, "why", name, "--json").stdout)["findings"]]
 
 
 def sample(broker, name):

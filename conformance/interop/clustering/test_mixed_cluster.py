@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Hind and a real Artemis in one cluster, with a Core bridge each way. Every test runs in both directions."""
+"""Hind in one cluster with a real Artemis or with --previous-hind (0.2.0 or later), with a Core bridge each way. Every test runs in both directions."""
 
 import queue
 import uuid
@@ -14,6 +14,7 @@ from proton import Message
 from proton.utils import BlockingConnection
 
 from support.broker import PASSWORD, USER, Broker, address_setting, changes, free_offset, wait_until
+from support.paho import Mqtt
 from support.qpid_proton import Capability
 from support.stomp_py import Client, text
 
@@ -27,8 +28,9 @@ BRIDGE = """<bridges><bridge name="to-other">
 GROUPING = '<grouping-handler name="groups"><type>{}</type><address>grouped</address></grouping-handler><acceptors>'
 
 
-@pytest.fixture(scope="module")
-def brokers(hind, artemis):
+@pytest.fixture(scope="module", params=["artemis", pytest.param("previous", marks=pytest.mark.given("--previous-hind"))])
+def brokers(request, hind):
+    peer = request.getfixturevalue("artemis") if request.param == "artemis" else request.config.getoption("--previous-hind")
     offsets = [free_offset(), free_offset()]
     common = changes(
         lambda xml: xml.replace("<acceptors>", f"{BRIDGE}<acceptors>", 1),
@@ -37,7 +39,7 @@ def brokers(hind, artemis):
     )
     with ExitStack() as stack:
         started = []
-        for program, handler, offset, other in zip([artemis, hind], ["LOCAL", "REMOTE"], offsets, reversed(offsets), strict=True):
+        for program, handler, offset, other in zip([peer, hind], ["LOCAL", "REMOTE"], offsets, reversed(offsets), strict=True):
             configure = changes(common, lambda xml, handler=handler: xml.replace("<acceptors>", GROUPING.format(handler), 1))
             flags = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret", "--no-web", "--no-autotune"]
             flags += ["--static-cluster", f"tcp://127.0.0.1:{61616 + other}", "--queues", "in,out,grouped", "--nio"]
@@ -47,10 +49,10 @@ def brokers(hind, artemis):
         yield started
 
 
-@pytest.fixture(params=["artemis to hind", "hind to artemis"])
+@pytest.fixture(params=["peer to hind", "hind to peer"])
 def ends(request, brokers):
     """The producer's broker and the consumer's."""
-    return brokers if request.param.startswith("artemis") else brokers[::-1]
+    return brokers if request.param.startswith("peer") else brokers[::-1]
 
 
 @pytest.fixture
@@ -141,6 +143,23 @@ def test_a_large_core_message_arrives_whole(ends, name):
         consumer.subscribe(name, ack="auto")
         producer.send(name, body, persistent="true")
         assert consumer.message(SECONDS).body == body
+
+
+def test_large_messages_are_redistributed_in_order_among_small_ones(ends, name):
+    bodies = [bytes([number + 1]) * size for number, size in enumerate([10, LARGE, 102_399, 102_401, 10, 3_000_000, 10])]
+    with stomp(ends[0]) as producer, stomp(ends[1]) as consumer:
+        for body in bodies:
+            producer.send(name, body, persistent="true")
+        consumer.subscribe(name, ack="auto")
+        assert [bodies.index(consumer.message(SECONDS).body) for _ in bodies] == [0, 1, 2, 3, 4, 5, 6]
+
+
+def test_an_mqtt_session_stays_on_its_node(ends):
+    client_id, presence = uuid.uuid4().hex, []
+    for broker in ends:
+        with Mqtt(broker.port("mqtt"), client_id, clean=False, session=60) as client:
+            presence.append(client.present)
+    assert presence == [False, False]
 
 
 def test_an_mqtt_wildcard_subscriber_gets_the_topic_and_the_properties(ends):
