@@ -23,8 +23,8 @@ use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
 
-/// The most duplicate ids in one step.
-const IDS_MAX: usize = 500;
+/// The most duplicate ids in one step. The target stores them in one turn.
+const IDS_MAX: usize = 250;
 /// The length of a UUID, such as a node id.
 const UUID_LENGTH: usize = 36;
 
