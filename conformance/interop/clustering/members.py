@@ -2,6 +2,7 @@
 """Members of a cluster on loopback."""
 
 import json
+import re
 import subprocess
 from collections.abc import Callable, Sequence
 from typing import Any
@@ -43,6 +44,11 @@ def queues(name: str, routing: str, *names: str) -> Change:
     """A change of broker.xml: an address with these queues."""
     inside = "".join(f'<queue name="{it}"/>' for it in names)
     return lambda xml: xml.replace("<addresses>", f'<addresses><address name="{name}"><{routing}>{inside}</{routing}></address>', 1)
+
+
+def without_credentials(xml: str) -> str:
+    """A change of broker.xml: Artemis's default cluster user and password."""
+    return re.sub(r"<cluster-(user|password)>.*</cluster-\1>", "", xml)
 
 
 def scale_down(node: Managed) -> None:

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 import pytest
 from paho.mqtt.client import CallbackAPIVersion, Client
+from paho.mqtt.enums import MessageState
 from paho.mqtt.packettypes import PacketTypes
 
 from clustering.members import SECONDS, await_bridges, await_remote_queues, backlog, queues, scale_down, wait
@@ -90,6 +91,10 @@ class Roamer:
 
     def move_to(self, node):
         """Drops the previous connection without DISCONNECT."""
+        # After an attempt without a CONNACK, paho 2.2 would publish again what it has already released [MQTT-4.3.3-6].
+        for message in self.client._out_messages.values():
+            if message.state == MessageState.MQTT_MS_RESEND_PUBREL:
+                message.state = MessageState.MQTT_MS_WAIT_FOR_PUBCOMP
         with suppress(ConnectionError):
             self.client.connect("127.0.0.1", node.port("mqtt"), **self.options)
 

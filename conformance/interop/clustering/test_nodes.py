@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from clustering.members import await_bridges, await_remote_queues, backlog, causes, command, queues, wait
+from clustering.members import await_bridges, await_remote_queues, backlog, causes, command, queues, wait, without_credentials
 from support import jolokia
 from support.broker import changes, core_settings
 from support.browser import Browser
@@ -98,10 +98,6 @@ def test_two_nodes_with_one_id_both_log_an_error(start_mesh):
     for node in [original, copy]:
         node.start()
     wait(lambda: all(re.search("ERROR.*HIND5107", it.log_text()) for it in [original, copy]), "both errors")
-
-
-def without_credentials(xml):
-    return re.sub(r"<cluster-(user|password)>.*</cluster-\1>", "", xml)
 
 
 def test_default_credentials_are_reported_everywhere(start_mesh):

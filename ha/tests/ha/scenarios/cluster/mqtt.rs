@@ -164,6 +164,7 @@ fn a_retained_message_is_set_replaced_and_deleted_on_any_node_whatever_their_clo
     assert_eq!(nodes[2].held_on("c.t"), "a b  c", "each once");
     nodes[0].attach(DEVICE, attach("late"));
     nodes.exchange();
+    nodes[0].told(DEVICE);
     let told = nodes[0].subscribe_with(DEVICE, 1, "late", "t", Qos::AtLeastOnce, |open| {
         open.retained = true
     });
