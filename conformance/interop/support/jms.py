@@ -28,7 +28,7 @@ OPENWIRE = {
 }
 # Label → profile.
 QPID = {"qpid-jms-client-1.15.0": "qpid-javax", "qpid-jms-client-2.10.0": "qpid-jakarta"}
-SHARED_WITH_QPID = {"Acknowledging", "Client", "Delivering", "Expect", "Messages", "Subscriptions"}
+SHARED_WITH_QPID = {"Acknowledging", "Browsed", "Client", "Delivering", "Expect", "Messages", "Subscriptions"}
 
 
 class Project:

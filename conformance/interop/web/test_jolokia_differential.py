@@ -54,7 +54,7 @@ UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay",
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 ADDED = {"explainQueue", "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
-         "deleteMqttSession", "browseMessage", "browseMessages", "countMessagesByOrigin"}
+         "deleteMqttSession", "browseMessage", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode"}
 
 
 @pytest.fixture(scope="module")
