@@ -4,19 +4,15 @@
 import json
 import re
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
-from support.broker import PASSWORD, USER, Broker, Change, wait_until
+from support.broker import PASSWORD, USER, Broker, Change
 from support.jolokia import BROKER, Managed, address, execute, read
+from support.loopback_cluster import SECONDS, wait
 
 # The flags of `create` that all members share.
 MEMBER = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret"]
-SECONDS = 60
-
-
-def wait(condition: Callable[[], object], what: str) -> None:
-    wait_until(condition, SECONDS, what, pause=0.05)
 
 
 def await_bridges(nodes: Sequence[Managed]) -> None:

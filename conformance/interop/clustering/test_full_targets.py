@@ -18,8 +18,8 @@ def bridge(xml):
     return xml.replace("<acceptors>", BRIDGE, 1)
 
 
-def limited(name, policy, **more):
-    return changes(queues(name, "anycast", name), address_setting(name, max_size_messages=10, address_full_policy=policy, **more))
+def limited(name, policy):
+    return changes(queues(name, "anycast", name), address_setting(name, max_size_messages=10, address_full_policy=policy))
 
 
 def fill(node, address, bodies, **headers):

@@ -4,13 +4,13 @@
 //! A forwarded message is never dropped, because its producer has been answered. So the members apply that policy instead,
 //! when a producer sends. Otherwise a slow subscriber would fill this node's disk.
 
-use hind_model::id::{AddressId, QueueId};
+use hind_model::id::QueueId;
 
 use super::Cluster;
 use super::notification::BINDING_UPDATED;
-use crate::address::full_policy::Admission;
 use crate::context::Context;
 use crate::paging::PageStore;
+use crate::paging::admission::drops;
 use crate::turn::Turn;
 
 impl Cluster {
@@ -46,11 +46,4 @@ impl Cluster {
             }
         }
     }
-}
-
-fn drops(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
-    cx.state.addresses.get(id).is_some_and(|address| {
-        let page_limit = pages.page_limit_policy(&cx.state, id);
-        address.admission(page_limit, || cx.is_globally_full()) == Admission::Drop
-    })
 }

@@ -8,7 +8,8 @@ use hind_model::message::Message;
 
 use super::Engine;
 use crate::mqtt_session::attach::run_session_timers;
-use crate::roaming::{Action, Connect, Envelope};
+use crate::mqtt_session::takeover::WaitingConnect;
+use crate::roaming::{Action, Envelope};
 use crate::routing::bridge_id;
 use crate::turn::Turn;
 
@@ -22,10 +23,10 @@ impl Engine {
     ) {
         match command {
             ClientSessionCommand::Attach(attach) => {
-                let connect = Connect {
+                let connect = WaitingConnect {
                     from,
                     session,
-                    attach,
+                    attach: *attach,
                 };
                 if let Some(connect) = self.roaming.admit(&mut router!(self), connect, turn) {
                     self.carry_out(Action::Attach(connect), turn);
@@ -81,7 +82,7 @@ impl Engine {
             (&mut router!(self), &mut self.flow, &mut self.mqtt_sessions);
         match action {
             Action::Attach(it) => {
-                sessions.attach(router, flow, it.from, it.session, *it.attach, turn)
+                sessions.attach(router, flow, it.from, it.session, it.attach, turn)
             }
             // It has closed in time, and its last packets still count.
             Action::Disconnect(holder) if self.deferred.is_leaving(holder) => {}

@@ -14,6 +14,7 @@ use crate::address::registry::Address;
 use crate::context::Context;
 use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
+use crate::paging::admission::admission_of;
 use crate::turn::Turn;
 
 /// The minimum interval between log lines about one blocked address.
@@ -202,20 +203,6 @@ pub(crate) fn note_dropped(
             fill,
         });
     }
-}
-
-/// What the address's policy would do with a message now.
-pub(crate) fn admission_of(cx: &Context, pages: &PageStore, address: &Address) -> Admission {
-    address.admission(
-        pages.page_limit_policy(&cx.state, address.record.id),
-        || cx.is_globally_full(),
-    )
-}
-
-/// Whether the address would drop a message now.
-pub(crate) fn drops(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
-    let address = cx.state.addresses.get(id);
-    address.is_some_and(|address| admission_of(cx, pages, address) == Admission::Drop)
 }
 
 fn full(address: &Address) -> Refusal {

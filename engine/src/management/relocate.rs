@@ -14,8 +14,8 @@ use hind_model::message::{Message, properties};
 
 use crate::context::Context;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::drops;
 use crate::paging::PageStore;
+use crate::paging::admission::drops;
 use crate::queue::tally::Departure;
 use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;

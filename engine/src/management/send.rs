@@ -14,8 +14,8 @@ use crate::address::full_policy::Admission;
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::admission_of;
 use crate::paging::PageStore;
+use crate::paging::admission::admission_of;
 use crate::session::{Client, Session};
 use crate::turn::Unit;
 

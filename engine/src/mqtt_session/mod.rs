@@ -5,7 +5,7 @@
 mod acknowledge;
 pub(crate) mod attach;
 pub(crate) mod ending;
-mod takeover;
+pub(crate) mod takeover;
 mod unsubscribe;
 mod will;
 

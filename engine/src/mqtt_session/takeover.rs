@@ -18,13 +18,14 @@ use crate::routing::Router;
 use crate::turn::Turn;
 
 /// How long a connection that is taken over has to close. Its peer may have stopped reading long ago.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a CONNECT that may not take over waits for a DISCONNECT of the old connection to be read.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// A CONNECT that waits until another connection releases its session, or until that session has ended.
+/// A CONNECT that waits until another connection releases its session, or until that session has ended or has come from
+/// another node.
 #[derive(Debug)]
-pub(super) struct WaitingConnect {
+pub(crate) struct WaitingConnect {
     pub from: ConnectionId,
     pub session: SessionId,
     pub attach: Attach,

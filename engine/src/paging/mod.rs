@@ -2,6 +2,7 @@
 //! Paging: [`PageStore`] writes the messages of full addresses to page files, and [`Depager`] reads them back (manual, chapter
 //! Paging).
 
+pub(crate) mod admission;
 pub(crate) mod damage;
 pub(crate) mod depage;
 mod depage_limit;

@@ -2,7 +2,6 @@
 //! Everything that is under way for one client id on this node, and which part may go first.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use hind_model::event::Refusal;
 use hind_model::time::Instant;
@@ -11,7 +10,7 @@ use super::Action;
 use super::control::{Control, Envelope};
 use super::exchange::Exchange;
 use super::fence::Fence;
-use super::lookup::{Connect, Lookup, Verdict};
+use super::lookup::{Lookup, Verdict};
 use super::offer::{Offer, can_move};
 use super::source::Source;
 use super::stored::Stage;
@@ -19,10 +18,8 @@ use super::target::Target;
 use crate::cluster::member::GRACE;
 use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::mqtt_session::ending::mark_expired;
+use crate::mqtt_session::takeover::{CLOSE_TIMEOUT, WaitingConnect};
 use crate::storage::record::Record;
-
-/// How long a connection that is taken over has to close.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The client has connected to another node. That is void if it connects here afterwards.
 #[derive(Debug)]
@@ -75,7 +72,11 @@ impl Client {
     }
 
     /// Replaces the waiting CONNECT, which is refused.
-    pub fn await_session(&mut self, connect: Option<Connect>, exchange: &mut Exchange<'_, '_>) {
+    pub fn await_session(
+        &mut self,
+        connect: Option<WaitingConnect>,
+        exchange: &mut Exchange<'_, '_>,
+    ) {
         let lookup = connect.map(|it| Lookup::new(it, exchange.now()));
         if let Some(Lookup { connect, .. }) = std::mem::replace(&mut self.lookup, lookup) {
             let unavailable = Err(Refusal::Stopping);
@@ -119,15 +120,13 @@ impl Client {
 
     /// Handles a member's message.
     pub fn handle(&mut self, envelope: Envelope, exchange: &mut Exchange<'_, '_>) {
-        let (
-            Envelope {
-                from,
-                time,
-                control,
-                ..
-            },
-            now,
-        ) = (envelope, exchange.now());
+        let Envelope {
+            from,
+            time,
+            control,
+            ..
+        } = envelope;
+        let now = exchange.now();
         if let Some(target) = self.target.as_mut().filter(|it| it.stored.is(&from, time)) {
             target.handle(&control, exchange);
         }

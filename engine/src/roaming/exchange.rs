@@ -89,6 +89,10 @@ impl<'a, 't> Exchange<'a, 't> {
         self.router.cx.state.queues.get(id)
     }
 
+    pub fn queue_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
+        self.router.cx.state.queues.get_mut(id)
+    }
+
     pub fn members(&self) -> impl Iterator<Item = &Member> {
         self.router.cluster.members.values()
     }

@@ -4,29 +4,20 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::command::Attach;
-use hind_model::id::{ConnectionId, SessionId};
 use hind_model::ordered::OrderedSet;
 use hind_model::time::Instant;
 
 use super::control::Control;
 use super::exchange::Exchange;
 use crate::cluster::member::GRACE;
+use crate::mqtt_session::takeover::WaitingConnect;
 
 /// A CONNECT whose session exists and does not arrive is refused after this time. The move continues.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause between two rounds of questions. A round with a missing answer lasts four times as long.
 const ROUND: Duration = Duration::from_millis(250);
 
-/// A CONNECT.
-#[derive(Debug)]
-pub(crate) struct Connect {
-    pub from: ConnectionId,
-    pub session: SessionId,
-    pub attach: Box<Attach>,
-}
-
-/// What becomes of a [`Connect`].
+/// What becomes of a [`WaitingConnect`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Verdict {
     Wait,
@@ -38,7 +29,7 @@ pub(super) enum Verdict {
 /// The search for one session. A session can move between two answers, so only those of one round count together.
 #[derive(Debug)]
 pub(super) struct Lookup {
-    pub connect: Connect,
+    pub connect: WaitingConnect,
     since: Instant,
     /// When the session was last known to exist.
     seen: Instant,
@@ -54,7 +45,7 @@ struct Round {
 }
 
 impl Lookup {
-    pub const fn new(connect: Connect, now: Instant) -> Self {
+    pub const fn new(connect: WaitingConnect, now: Instant) -> Self {
         Self {
             connect,
             since: now,

@@ -31,6 +31,7 @@ use hind_model::time::{Instant, Now};
 
 use crate::cluster::Cluster;
 use crate::cluster::precedence::STAGING;
+use crate::mqtt_session::takeover::WaitingConnect;
 use crate::routing::Router;
 use crate::storage::record::Table;
 use crate::turn::{Turn, Unit};
@@ -42,7 +43,6 @@ use stored::{Move, Stage};
 use target::Target;
 
 pub(crate) use control::{Envelope, unwrap_message};
-pub(crate) use lookup::Connect;
 pub(crate) use scale_down::SessionHandOver;
 
 /// The [work](crate::work) of one step, beside its records and messages.
@@ -53,7 +53,7 @@ const FLUSH_WAIT: Duration = Duration::from_secs(3);
 /// What the engine must do with the MQTT sessions of this node.
 #[derive(Debug)]
 pub(crate) enum Action {
-    Attach(Connect),
+    Attach(WaitingConnect),
     /// This connection has not closed in time.
     Disconnect(ConnectionId),
     /// This session has been marked as expired, and must end before a move can take it.
@@ -135,9 +135,9 @@ impl Roaming {
     pub fn admit(
         &mut self,
         router: &mut Router<'_>,
-        connect: Connect,
+        connect: WaitingConnect,
         turn: &mut Turn<'_>,
-    ) -> Option<Connect> {
+    ) -> Option<WaitingConnect> {
         if router.cluster.members.is_empty() && self.clients.is_empty() {
             return Some(connect);
         }

@@ -146,20 +146,12 @@ impl<'a> Offer<'a> {
                 },
                 exchange,
             );
-            if let Some(queue) = exchange
-                .router
-                .cx
-                .state
-                .queues
-                .get_mut(id)
-                .filter(|_| !record.shared)
-            {
-                queue.exclude_publisher(
-                    record
-                        .subscription
-                        .no_local
-                        .then(|| exchange.client_id.clone()),
-                );
+            let excluded = record
+                .subscription
+                .no_local
+                .then(|| exchange.client_id.clone());
+            if let Some(queue) = exchange.queue_mut(id).filter(|_| !record.shared) {
+                queue.exclude_publisher(excluded);
             }
         }
     }

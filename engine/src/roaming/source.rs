@@ -79,7 +79,7 @@ impl Source {
             .set_times(stored.session, None, None);
         let mut queues = Vec::new();
         for id in ids {
-            if let Some(queue) = exchange.router.cx.state.queues.get_mut(*id) {
+            if let Some(queue) = exchange.queue_mut(*id) {
                 queue.begin_hand_over();
                 let names = (queue.address_name().clone(), queue.name().clone());
                 exchange.set_precedence(&names.1, retired(stored.time));
@@ -204,14 +204,7 @@ impl Source {
         }
         for (id, name, is_stored) in used {
             release(id, &name, exchange);
-            if let Some(queue) = exchange
-                .router
-                .cx
-                .state
-                .queues
-                .get_mut(id)
-                .filter(|_| !is_stored)
-            {
+            if let Some(queue) = exchange.queue_mut(id).filter(|_| !is_stored) {
                 queue.end_with_last_consumer();
             }
         }
@@ -452,7 +445,7 @@ impl Source {
 /// Makes a retired queue an ordinary one again, if it exists.
 fn release(id: QueueId, name: &Arc<str>, exchange: &mut Exchange<'_, '_>) {
     exchange.router.cluster.mqtt.retired.remove(&id);
-    if let Some(queue) = exchange.router.cx.state.queues.get_mut(id) {
+    if let Some(queue) = exchange.queue_mut(id) {
         queue.end_hand_over();
     }
     // The session may be arriving again.

@@ -168,7 +168,7 @@ impl Target {
                 ..queue.record().clone()
             };
             let staging = ensure_queue(&record, exchange);
-            if let Some(queue) = exchange.router.cx.state.queues.get_mut(staging) {
+            if let Some(queue) = exchange.queue_mut(staging) {
                 queue.mark_internal();
                 queue.close_to_routing();
                 queue.begin_hand_over();

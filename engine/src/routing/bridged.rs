@@ -9,7 +9,7 @@ use hind_model::event::Refusal;
 use super::Router;
 use super::choose::takes;
 use super::cluster::remote_address::reaches_remote_queues;
-use crate::flow_control::address_full::drops;
+use crate::paging::admission::drops;
 
 /// # Errors
 /// The address is full and has the policy `DROP`; or it is anycast only, and none of its queues takes the message. A topic

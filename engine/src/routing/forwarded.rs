@@ -28,8 +28,9 @@ use crate::address::full_policy::Verdict;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
-use crate::flow_control::address_full::{drops, is_cluster_link};
+use crate::flow_control::address_full::is_cluster_link;
 use crate::notice::Notice;
+use crate::paging::admission::drops;
 use crate::state::State;
 use crate::turn::{Turn, Unit};
 

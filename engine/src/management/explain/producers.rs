@@ -6,9 +6,9 @@ use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 use super::finding::{Report, counted, excerpt, manage, named, update};
 use super::{RECENT, Subject};
 use crate::address::full_policy::{Admission, reached};
-use crate::flow_control::address_full::admission_of;
 use crate::management::facts::Backup;
 use crate::notice::DiskLimit;
+use crate::paging::admission::admission_of;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     closed(of, report);
