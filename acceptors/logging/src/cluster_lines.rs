@@ -32,7 +32,8 @@ pub(super) fn line(event: &ClusterEvent) -> Line {
         )),
         ClusterEvent::DuplicateNodeId { node_id, address } => peers::DUPLICATE_NODE_ID.line(format!(
             "The active broker at {address} has this broker's node id {node_id}. The cluster sends messages to only one of \
-             the two. If one data directory is a copy of the other, stop that broker, and start it with an empty one."
+             the two. If one data directory is a copy of the other, consume or transfer that broker's messages, \
+             then stop it and start it with an empty data directory."
         )),
         ClusterEvent::Left(node_id) => {
             Line::server_info(format!("Node {node_id} has left the cluster"))
