@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::commands::{cluster, manage, properties, upgrade, why};
+use crate::commands::{cluster, manage, properties, route, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -61,8 +61,10 @@ pub enum Command {
     /// Check a configuration, a running broker, a queue.
     #[command(subcommand)]
     Check(check::Command),
-    /// Explain why a queue is not consumed or its producers are blocked. Exit status 0 if nothing is found, 1 otherwise.
+    /// Explain why messages do not reach a queue's consumers, or list all that needs attention. Exit status 0 if nothing is found, 1 otherwise.
     Why(Box<why::Arguments>),
+    /// Show what would happen to a message, without sending it. Exit status 0 if it would reach a queue, 1 otherwise.
+    Route(Box<route::Arguments>),
     /// Call a management operation of a running broker.
     Manage(Box<manage::Arguments>),
     /// Send message(s) to a broker.

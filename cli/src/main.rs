@@ -51,6 +51,7 @@ fn perform(command: Command) -> Outcome {
         Command::Witness(arguments) => commands::witness::witness(&arguments),
         Command::User(command) => commands::user::user(&command),
         Command::Check(command) => commands::check::check(&command),
+        Command::Route(arguments) => commands::route::route(&arguments),
         Command::Why(arguments) => commands::why::why(&arguments),
         Command::Manage(arguments) => commands::manage::manage(&arguments),
         Command::Producer(arguments) => commands::producer::producer(&arguments),

@@ -18,6 +18,7 @@ mod failure;
 pub mod flow_control;
 pub mod gate;
 mod id_map;
+mod incident;
 pub mod large_message;
 pub mod management;
 pub mod merge;

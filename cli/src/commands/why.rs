@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `why`: explains why a queue's messages are not consumed, or why its producers are blocked.
+//! `why`: explains why a queue's messages do not reach their consumers, or lists all that needs attention.
 
 use serde_json::{Value, json};
 
@@ -9,10 +9,15 @@ use crate::{json, terminal};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
-    /// The queue's name, or ADDRESS::QUEUE.
-    queue: String,
+    /// The name of a queue or address, or ADDRESS::QUEUE. Without it, all that needs attention is listed.
+    queue: Option<String>,
     /// Also check whether this user may send to the queue and consume from it.
-    #[arg(long, value_name = "USER", allow_hyphen_values = true)]
+    #[arg(
+        long,
+        value_name = "USER",
+        requires = "queue",
+        allow_hyphen_values = true
+    )]
     for_user: Option<String>,
     #[command(flatten)]
     managed: managed::Arguments,
@@ -43,34 +48,41 @@ fn report(arguments: &Arguments) -> Result<Value, Failure> {
                 "text": "The broker at this URL is passive and serves no clients. No active broker could be reached through it.",
                 "remedy": "Start its peer, or see what it waits for in its log and with `hind activation list` in its instance.",
             });
-            return Ok(json!({
-                "queue": arguments.queue,
-                "messageCount": null,
-                "consumerCount": null,
-                "findings": [finding],
-                "notes": [],
-            }));
+            let mut report = match &arguments.queue {
+                Some(queue) => json!({"queue": queue, "messageCount": null, "consumerCount": null}),
+                None => json!({"count": 1}),
+            };
+            (report["findings"], report["notes"]) = (json!([finding]), json!([]));
+            return Ok(report);
         }
         Err(failure) => return Err(failure),
     };
     let mut report = ask(&mut session, arguments).map_err(|error| {
-        Failure::new(format!(
-            "Failed to explain queue {}. Reason: {error}",
-            arguments.queue
-        ))
+        let subject = arguments.queue.as_ref().map(|it| format!("queue {it}"));
+        let subject = subject.unwrap_or_else(|| "the broker".to_owned());
+        Failure::new(format!("Failed to explain {subject}. Reason: {error}"))
     })?;
     if let Some(finding) = redirection(&session)
         && let Some(findings) = report.get_mut("findings").and_then(Value::as_array_mut)
     {
         findings.insert(0, finding);
+        if let Some(count) = report["count"].as_u64() {
+            report["count"] = json!(count + 1);
+        }
     }
     session.close()?;
     Ok(report)
 }
 
 fn ask(session: &mut Session, arguments: &Arguments) -> Result<Value, Error> {
-    let parameters = [json!(arguments.queue), json!(arguments.for_user)];
-    let text: String = Management::open(session)?.call("broker", "explainQueue", &parameters)?;
+    let (operation, parameters) = match &arguments.queue {
+        Some(queue) => (
+            "explainQueue",
+            vec![json!(queue), json!(arguments.for_user)],
+        ),
+        None => ("explainBroker", Vec::new()),
+    };
+    let text: String = Management::open(session)?.call("broker", operation, &parameters)?;
     let report = serde_json::from_str(&text).ok();
     let report = report.filter(|it: &Value| it["findings"].is_array());
     report.ok_or_else(|| Error::UnexpectedResponse("the result has no findings".to_owned()))
@@ -94,33 +106,61 @@ fn redirection(session: &Session) -> Option<Value> {
 }
 
 fn print(report: &Value) {
-    let text = |of: &Value, name: &str| of[name].as_str().unwrap_or_default().to_owned();
-    let (queue, findings) = (text(report, "queue"), list(report, "findings"));
-    if let (Some(messages), Some(consumers)) = (
-        report["messageCount"].as_u64(),
-        report["consumerCount"].as_u64(),
-    ) {
-        terminal::line(format_args!(
-            "Queue {queue}: messages {messages}, consumers {consumers}"
-        ));
+    let (queue, findings) = (report["queue"].as_str(), list(report, "findings"));
+    let nodes = list(report, "nodes");
+    for of in nodes.iter().chain(nodes.is_empty().then_some(report)) {
+        let counts = of["messageCount"]
+            .as_u64()
+            .zip(of["consumerCount"].as_u64());
+        if let Some((queue, (messages, consumers))) = queue.zip(counts) {
+            let node = of["address"].as_str().map(|it| format!(" on {it}"));
+            let node = node.unwrap_or_default();
+            terminal::line(format_args!(
+                "Queue {queue}{node}: messages {messages}, consumers {consumers}"
+            ));
+        }
     }
-    if findings.is_empty() {
-        terminal::line(format_args!("Nothing holds up its consumers or producers."));
+    match (findings, queue) {
+        ([], Some(_)) => {
+            terminal::line(format_args!("Nothing holds up its consumers or producers."))
+        }
+        ([], None) => terminal::line(format_args!("Nothing needs attention.")),
+        _ => {}
     }
     for finding in findings {
+        let subject = match (finding["queue"].as_str(), finding["address"].as_str()) {
+            (Some(queue), _) => format!("Queue {queue}, "),
+            (None, Some(address)) => format!("Address {address}, "),
+            (None, None) => String::new(),
+        };
         terminal::line(format_args!(""));
         terminal::line(format_args!(
-            "{}: {}",
+            "{subject}{}: {}",
             text(finding, "cause"),
             text(finding, "text")
         ));
         terminal::line(format_args!("  Remedy: {}", text(finding, "remedy")));
     }
+    let count = report["count"].as_u64().unwrap_or(0);
+    if count > findings.len() as u64 {
+        terminal::line(format_args!(
+            "These are the {} most severe of {count}.",
+            findings.len()
+        ));
+    }
+    print_notes(report);
+}
+
+pub(super) fn print_notes(report: &Value) {
     for note in list(report, "notes").iter().filter_map(Value::as_str) {
         terminal::line(format_args!("Note: {note}"));
     }
 }
 
-fn list<'a>(report: &'a Value, name: &str) -> &'a [Value] {
+pub(super) fn text<'a>(of: &'a Value, name: &str) -> &'a str {
+    of[name].as_str().unwrap_or_default()
+}
+
+pub(super) fn list<'a>(report: &'a Value, name: &str) -> &'a [Value] {
     report[name].as_array().map_or(&[], Vec::as_slice)
 }

@@ -54,7 +54,8 @@ UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay",
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 LATER_ATTRIBUTES = {"BlockedViaManagement"}
-ADDED = {"explainQueue", "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
+ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates",
+         "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode"}
 
 

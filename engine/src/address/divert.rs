@@ -42,7 +42,7 @@ pub struct Diverts {
     /// The addresses to whose queues that message has been routed.
     pub(crate) passed: Vec<AddressId>,
     /// The round-robin position among diverts that share a routing name.
-    next: usize,
+    pub(crate) next: usize,
 }
 
 impl Diverts {
@@ -80,28 +80,6 @@ impl Diverts {
         found
     }
 
-    /// Keeps one of the diverts that share a routing name, round robin.
-    pub(crate) fn round_robin(&mut self, diverts: &mut Vec<Arc<Divert>>) {
-        let name = |divert: &Arc<Divert>| divert.deployment.routing_name.clone();
-        let mut shared: Vec<Arc<str>> = diverts.iter().filter_map(name).collect();
-        shared.sort_unstable();
-        shared.dedup();
-        for shared in shared {
-            let is_one = |divert: &&Arc<Divert>| name(divert).as_ref() == Some(&shared);
-            let count = diverts.iter().filter(is_one).count();
-            if count < 2 {
-                continue;
-            }
-            let (mut place, chosen) = (0, self.next % count);
-            self.next = self.next.wrapping_add(1);
-            diverts.retain(|divert| {
-                let one = is_one(&divert);
-                place += usize::from(one);
-                !one || place == chosen + 1
-            });
-        }
-    }
-
     pub(crate) fn insert(&mut self, divert: Arc<Divert>) {
         let address = divert.deployment.address.clone();
         let name = divert.deployment.name.clone();
@@ -126,5 +104,27 @@ impl Diverts {
             }
         }
         true
+    }
+}
+
+/// Keeps one of the diverts that share a routing name, round robin from the position `next`.
+pub(crate) fn round_robin(next: &mut usize, diverts: &mut Vec<Arc<Divert>>) {
+    let name = |divert: &Arc<Divert>| divert.deployment.routing_name.clone();
+    let mut shared: Vec<Arc<str>> = diverts.iter().filter_map(name).collect();
+    shared.sort_unstable();
+    shared.dedup();
+    for shared in shared {
+        let is_one = |divert: &&Arc<Divert>| name(divert).as_ref() == Some(&shared);
+        let count = diverts.iter().filter(is_one).count();
+        if count < 2 {
+            continue;
+        }
+        let (mut place, chosen) = (0, *next % count);
+        *next = next.wrapping_add(1);
+        diverts.retain(|divert| {
+            let one = is_one(&divert);
+            place += usize::from(one);
+            !one || place == chosen + 1
+        });
     }
 }

@@ -27,6 +27,18 @@ pub(crate) enum Admission {
     Refuse,
 }
 
+impl Admission {
+    /// What a policy does once the memory limit is reached.
+    pub(crate) fn when_full(policy: AddressFullPolicy) -> Self {
+        match policy {
+            AddressFullPolicy::Page => Self::Accept,
+            AddressFullPolicy::Block => Self::Block,
+            AddressFullPolicy::Drop => Self::Drop,
+            AddressFullPolicy::Fail => Self::Refuse,
+        }
+    }
+}
+
 impl Address {
     /// Applies `address-full-policy`. `page_limit` is the `page-full-policy` if the pages have reached their limit.
     pub(crate) fn admission(
@@ -34,21 +46,12 @@ impl Address {
         page_limit: Option<PageFullPolicy>,
         is_globally_full: impl FnOnce() -> bool,
     ) -> Admission {
-        let when_full = match self.settings.address_full_policy {
-            AddressFullPolicy::Page => {
-                return match page_limit {
-                    None => Admission::Accept,
-                    Some(PageFullPolicy::Drop) => Admission::Drop,
-                    Some(PageFullPolicy::Fail) => Admission::Refuse,
-                };
-            }
-            AddressFullPolicy::Block => Admission::Block,
-            AddressFullPolicy::Drop => Admission::Drop,
-            AddressFullPolicy::Fail => Admission::Refuse,
-        };
-        match self.is_full() || is_globally_full() {
-            true => when_full,
-            false => Admission::Accept,
+        match (self.settings.address_full_policy, page_limit) {
+            (AddressFullPolicy::Page, None) => Admission::Accept,
+            (AddressFullPolicy::Page, Some(PageFullPolicy::Drop)) => Admission::Drop,
+            (AddressFullPolicy::Page, Some(PageFullPolicy::Fail)) => Admission::Refuse,
+            (policy, _) if self.is_full() || is_globally_full() => Admission::when_full(policy),
+            _ => Admission::Accept,
         }
     }
 

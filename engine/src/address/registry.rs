@@ -14,6 +14,7 @@ use super::ledger::Ledger;
 use super::paging::Paging;
 use super::wildcard::AddressTree;
 use crate::id_map::{IdMap, IndexedMap};
+use crate::incident::{Incident, Incidents};
 use crate::notice::RateLimitedCondition;
 use crate::storage::record::AddressRecord;
 
@@ -46,6 +47,8 @@ pub struct Address {
     pub dropped_expired: u64,
     /// Messages of its queues that used up their attempts and were dropped, for want of a dead-letter address.
     pub dropped_dead: u64,
+    /// What has kept messages from its queues.
+    pub(crate) incidents: Incidents,
     /// The round-robin position among the anycast queues.
     pub next_anycast: usize,
     /// Since when it has had no queue, ms since 1970.
@@ -209,6 +212,7 @@ impl Addresses {
             dropped: 0,
             dropped_expired: 0,
             dropped_dead: 0,
+            incidents: Incidents::default(),
             next_anycast: 0,
             unused_since: None,
             reach: None,
@@ -281,6 +285,13 @@ impl Addresses {
             });
         }
         ids.into_iter().filter_map(|id| self.by_id.get(id))
+    }
+
+    /// Counts a message that did not reach the queues of an address.
+    pub(crate) fn count_incident(&mut self, id: AddressId, incident: Incident, wall: u64) {
+        if let Some(address) = self.by_id.get_mut(id) {
+            address.incidents.add(incident, 1, address.routed, wall);
+        }
     }
 
     /// The queues a message to this address may reach: its own, then those of each matching wildcard address.

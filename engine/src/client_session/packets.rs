@@ -166,6 +166,11 @@ impl Packets {
         sent.map(|(packet, sent)| (packet, sent.flight)).collect()
     }
 
+    /// The messages that were sent on the current connection, and wait for PUBACK or PUBREC.
+    pub(crate) fn unacknowledged(&self) -> impl Iterator<Item = Flight> {
+        self.sent.values().filter(|it| it.now).map(|it| it.flight)
+    }
+
     /// The ids that wait for PUBCOMP, in the order of their PUBRECs.
     pub fn all_received(&self) -> Vec<PacketId> {
         let received = self.received.iter();

@@ -118,6 +118,11 @@ impl Announcement {
         self.cluster_name.get(..length).unwrap_or_default()
     }
 
+    /// The id of the queue's node.
+    pub fn node_id(&self) -> &str {
+        &self.cluster_name[self.queue_name().len()..]
+    }
+
     /// Whether the queue ends with its consumers or its broker. Artemis does not say, but generates the names of such queues.
     pub fn is_volatile(&self) -> bool {
         let name = self.queue_name();

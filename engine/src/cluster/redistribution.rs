@@ -62,6 +62,11 @@ impl Redistribution {
         self.due.contains_key(&queue)
     }
 
+    /// When a queue's delay ends, if it is running.
+    pub fn delay_end(&self, queue: QueueId) -> Option<Instant> {
+        self.due.get(&queue).copied()
+    }
+
     /// Starts a queue's delay unless it is running, and returns its end.
     pub fn begin_delay(&mut self, queue: QueueId, until: Instant) -> Instant {
         let until = *self.due.entry(queue).or_insert(until);

@@ -78,6 +78,11 @@ impl RemoteBindings {
         Some(self.by_id.after(id).next()?.1)
     }
 
+    /// The nearest binding of each queue.
+    pub fn iter(&self) -> impl Iterator<Item = &RemoteBinding> {
+        self.named_with("")
+    }
+
     /// The nearest binding of each queue whose name begins with `prefix`.
     pub fn named_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = &'a RemoteBinding> {
         let paths = self

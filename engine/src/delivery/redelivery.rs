@@ -11,12 +11,13 @@ use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 
 use crate::context::Context;
+use crate::incident::{DeadReason, Incident, REDELIVERIES};
 use crate::notice::Notice;
 use crate::queue_operation::remove::remove_message;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
-use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
+use crate::routing::undelivered::{Cause, copy_of, dead_copy_of, undelivered_settings};
 use crate::state::State;
 use crate::storage::record::{Mark, Record};
 use crate::turn::{Turn, Unit};
@@ -55,9 +56,20 @@ pub(super) fn redeliver(
         .max_delivery_attempts
         .is_some_and(|max| max > 0 && attempts >= max)
     {
-        dead_letter(router, from, queue_id, message, turn);
-        return;
+        return dead_letter(
+            router,
+            from,
+            (queue_id, message),
+            DeadReason::Attempts,
+            None,
+            turn,
+        );
     }
+    queue.count_incident(
+        Incident::Redelivered,
+        (attempts >= REDELIVERIES).into(),
+        turn.now.wall,
+    );
     queue.hold(message);
     let delay = redelivery_delay(&settings, attempts, router.cx.random.number());
     let at = if delay.is_zero() {
@@ -103,24 +115,13 @@ pub(super) fn redeliver(
     router.cx.make_ready(queue_id, message, turn.now);
 }
 
-/// Dead-letters a message that has used up its attempts or was rejected.
+/// Dead-letters a message. `detail` is its consumer's account of the failure, which is stored in the copy.
 pub(crate) fn dead_letter(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
-    queue_id: QueueId,
-    message: MessageId,
-    turn: &mut Turn<'_>,
-) {
-    dead_letter_because(router, from, queue_id, message, None, turn);
-}
-
-/// Like [`dead_letter`], and stores a consumer's reason in the copy.
-pub(super) fn dead_letter_because(
-    router: &mut Router<'_>,
-    from: Option<ConnectionId>,
-    queue_id: QueueId,
-    message: MessageId,
-    reason: Option<&str>,
+    (queue_id, message): (QueueId, MessageId),
+    reason: DeadReason,
+    detail: Option<&str>,
     turn: &mut Turn<'_>,
 ) {
     let Some(queue) = router.cx.state.queues.get(queue_id) else {
@@ -131,7 +132,7 @@ pub(super) fn dead_letter_because(
     };
     let attempts = entry.attempts + 1;
     let queue = queue.name().clone();
-    let fate = move_undelivered(router, from, queue_id, message, Cause::Dead, reason, turn);
+    let fate = move_undelivered(router, from, queue_id, message, Some(reason), detail, turn);
     let notice = match fate {
         Some(Fate::Copied(address)) => Some(Notice::DeadLettered {
             queue,
@@ -161,7 +162,7 @@ pub(crate) fn expire_message(
     if !router.cx.plugins.is_empty() {
         report_expiry(router, queue_id, message, turn);
     }
-    let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, None, turn);
+    let fate = move_undelivered(router, None, queue_id, message, None, None, turn);
     if let Some(Fate::Dropped(expiry_address)) = fate
         && let Some(queue) = first_dropped(router.cx, queue_id, Cause::Expired)
     {
@@ -186,30 +187,39 @@ fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<s
 }
 
 /// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
-/// the message is not on the queue.
+/// the message is not on the queue. Without a reason for a dead letter, it has expired.
 fn move_undelivered(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
     queue_id: QueueId,
     message: MessageId,
-    cause: Cause,
-    reason: Option<&str>,
+    reason: Option<DeadReason>,
+    detail: Option<&str>,
     turn: &mut Turn<'_>,
 ) -> Option<Fate> {
+    let (cause, wall) = (
+        reason.map_or(Cause::Expired, |_| Cause::Dead),
+        turn.now.wall,
+    );
     let queue = router.cx.state.queues.get(queue_id)?;
     let entry = queue.entry(message)?;
     let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
     let settings = undelivered_settings(router.cx, queue, &original, cause);
-    let expired = (cause == Cause::Expired).then_some(turn.now.wall);
     let origins = router.cluster.origins(queue, &original);
     let target = router.undelivered_target(&settings, &original, &from_address, cause, turn);
     let (mut unit, mut copies) = (Unit::new(), Vec::new());
     for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
-        let copy = with_reason(copy_of(&original, origin.as_deref(), expired), reason);
+        let copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
         copies.push(router.route_copy(copy, *target, name.clone(), turn));
     }
     copies.iter().for_each(|it| it.records(&mut unit));
-    let why = cause.departure();
+    let (why, queues) = (cause.departure(), &mut router.cx.state.queues);
+    queues.count_incident(
+        queue_id,
+        reason.map_or(Incident::Expired, Incident::DeadLettered),
+        1,
+        wall,
+    );
     remove_message(router.cx, queue_id, message, why, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
     let is_copied = copies.iter().any(Routed::reaches_a_queue);
@@ -222,10 +232,20 @@ fn move_undelivered(
     })
 }
 
-fn with_reason(mut copy: Message, reason: Option<&str>) -> Message {
-    if let Some(reason) = reason {
+fn undelivered_copy(
+    original: &Message,
+    queue: Option<&str>,
+    reason: Option<DeadReason>,
+    detail: Option<&str>,
+    wall: u64,
+) -> Message {
+    let mut copy = match reason {
+        Some(reason) => dead_copy_of(original, queue, reason, wall),
+        None => copy_of(original, queue, Some(wall)),
+    };
+    if let Some(detail) = detail {
         let mut properties = copy.properties.without(&[DELIVERY_FAILURE_CAUSE]);
-        properties.push(DELIVERY_FAILURE_CAUSE, Value::Text(reason));
+        properties.push(DELIVERY_FAILURE_CAUSE, Value::Text(detail));
         copy.properties = properties.finish();
     }
     copy

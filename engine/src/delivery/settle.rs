@@ -5,10 +5,11 @@ use hind_model::command::{Deliveries, Outcome, Reject, Settle, Settling};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 
-use super::redelivery::{dead_letter, dead_letter_because, expire_message, redeliver};
+use super::redelivery::{dead_letter, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::unfinished::{SettlementKind, Settlements};
+use crate::incident::DeadReason;
 use crate::queue::consumer::Settled;
 use crate::queue::tally::Departure;
 use crate::queue_operation::purge::purge_returned;
@@ -77,8 +78,8 @@ pub(crate) fn try_reject(
     };
     let messages = take_deliveries(&mut router.cx.state, key, queue, settle, turn.now.wall)?;
     for message in messages.unwrap_or_default() {
-        let reason = Some(reject.cause.as_str());
-        dead_letter_because(router, Some(key.0), queue, message, reason, turn);
+        let (reason, detail) = (DeadReason::Rejected, Some(reject.cause.as_str()));
+        dead_letter(router, Some(key.0), (queue, message), reason, detail, turn);
     }
     router.cx.mark_dirty(queue);
     Ok(())
@@ -111,6 +112,7 @@ pub(crate) fn take_deliveries(
     if messages.is_empty() {
         return Err(Refusal::Unknown("delivery"));
     }
+    consumer.unanswered_since = 0;
     if settle.outcome == Outcome::Accepted {
         consumer.acknowledged += messages.len() as u64;
         consumer.last_acknowledged = wall;
@@ -217,9 +219,9 @@ fn settle_portion(
         Outcome::Failed => messages
             .iter()
             .for_each(|message| redeliver(router, from, queue, *message, turn)),
-        Outcome::Rejected => messages
-            .iter()
-            .for_each(|message| dead_letter(router, from, queue, *message, turn)),
+        Outcome::Rejected => messages.iter().for_each(|it| {
+            dead_letter(router, from, (queue, *it), DeadReason::Rejected, None, turn)
+        }),
         Outcome::Expired => messages
             .iter()
             .for_each(|message| expire_message(router, queue, *message, turn)),
@@ -235,9 +237,12 @@ fn release_messages(
     messages: &[MessageId],
     turn: &mut Turn<'_>,
 ) {
-    for message in messages {
+    for (place, message) in messages.iter().enumerate() {
         if let Some(queue) = cx.state.queues.get_mut(queue_id) {
             queue.hold(*message);
+            if place == 0 {
+                queue.count_release(*message, turn.now.wall);
+            }
         }
         cx.make_ready(queue_id, *message, turn.now);
     }

@@ -11,6 +11,7 @@ use super::Engine;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::redelivery::expire_message;
+use crate::incident::Incident;
 use crate::queue::dispatch::{Guarded, RoundLimits};
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
@@ -114,7 +115,8 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         remove_messages(cx, None, id, &dispatched.sent, why, false, turn);
     }
     if !dispatched.replaced.is_empty() {
-        let why = Departure::Replaced;
+        let (why, count) = (Departure::Replaced, dispatched.replaced.len() as u64);
+        (cx.state.queues).count_incident(id, Incident::Replaced, count, turn.now.wall);
         remove_messages(cx, None, id, &dispatched.replaced, why, false, turn);
     }
     if dispatched.unfinished {

@@ -189,15 +189,14 @@ const JOBS: &[Job] = &[
                 .continue_deployment(&mut router!(engine), turn)
         },
     },
-    // Management lists, and replies that wait for one of the jobs above.
+    // Management lists and explanations, and replies that wait for one of the jobs above.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.management.can_reply(&engine.cx)),
-        deadline: |engine, now| at_once(engine.management.can_reply(&engine.cx), now),
-        run: |engine, turn| {
-            engine
-                .management
-                .continue_replies(&mut router!(engine), &engine.bridges, turn)
+        trigger: Trigger::EndOfTurn(|engine| engine.management.has_replies()),
+        deadline: |engine, now| {
+            let management = Some(&engine.management).filter(|it| it.has_replies())?;
+            management.reply_deadline(&engine.cx, now.monotonic)
         },
+        run: |engine, turn| engine.management.continue_replies(managed!(engine), turn),
     },
     // CONNECTs that have waited for the end of an MQTT session.
     Job {

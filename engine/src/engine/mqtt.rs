@@ -57,6 +57,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         let Some(envelope) = Envelope::of(message) else {
+            self.management.receive_inquiry(message);
             self.cluster
                 .apply_shared_mqtt(&mut self.cx, from, message, turn);
             return Ok(());

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::DiskFullPolicy;
 use hind_model::command::{Command, Send};
 use hind_model::event::{Block, Event, Refusal};
@@ -15,6 +16,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::flow_control::refusal_without_replica;
+use crate::incident::Incident;
 use crate::management::{Close, Executed};
 use crate::routing::cluster::groups::{Admission, await_decision};
 use crate::routing::fan_out::wide_reach;
@@ -70,8 +72,10 @@ impl Engine {
 
     /// Matches queues for the postponed sends, and carries out each whose queues are all matched.
     pub(super) fn continue_postponed_sends(&mut self, turn: &mut Turn<'_>) {
-        while let Some((from, session, send)) =
-            self.routing.fan_outs.continue_matching(&mut self.cx)
+        while let Some((from, session, send)) = self
+            .routing
+            .fan_outs
+            .continue_matching(&mut self.cx, turn.now.wall)
         {
             // A newer connection of the same client may have replaced this one, and repeats the send.
             if self.cx.clients.contains_key(from) {
@@ -103,10 +107,23 @@ impl Engine {
             && let Some(address) = self.cx.state.addresses.id(name)
         {
             if ticket.is_none() {
-                note_unrouted(&mut self.cx, address, routing, false, turn);
+                note_unrouted(
+                    &mut self.cx.state,
+                    &self.cx.settings,
+                    address,
+                    routing,
+                    false,
+                    turn,
+                );
             } else if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.last_unrouted = Some((turn.now.wall, routing));
             }
+        }
+        if let Err(Refusal::AddressFull(name)) = &result
+            && let Some(address) = self.cx.state.addresses.id(split_fqqn(name).0)
+        {
+            let addresses = &mut self.cx.state.addresses;
+            addresses.count_incident(address, Incident::Refused, turn.now.wall);
         }
         // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
         self.cx.answer(from, ticket, result, turn);

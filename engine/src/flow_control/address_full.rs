@@ -12,6 +12,7 @@ use super::FlowControl;
 use crate::address::full_policy::{Admission, Verdict};
 use crate::address::registry::Address;
 use crate::context::Context;
+use crate::incident::Incident;
 use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
@@ -192,7 +193,9 @@ pub(crate) fn note_dropped(
     fill: Option<Fill>,
     turn: &mut Turn<'_>,
 ) {
-    let Some(address) = cx.state.addresses.get_mut(id) else {
+    let addresses = &mut cx.state.addresses;
+    addresses.count_incident(id, Incident::Dropped, turn.now.wall);
+    let Some(address) = addresses.get_mut(id) else {
         return;
     };
     cx.dropped.full += 1;

@@ -9,6 +9,7 @@ use super::operation::{Attribute, Look};
 use super::{bridge, cluster_connection};
 use crate::address::registry::Address;
 use crate::bridge::Bridge;
+use crate::incident::{DeadReason, Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
 
 pub(super) const ADDRESS: &[Attribute<Address>] = &[
@@ -18,6 +19,15 @@ pub(super) const ADDRESS: &[Attribute<Address>] = &[
     get("getDroppedWhenFull", |of| if_any(of.at.dropped)),
     get("getDroppedExpired", |of| if_any(of.at.dropped_expired)),
     get("getDroppedUndeliverable", |of| if_any(of.at.dropped_dead)),
+    get("getDuplicateMessages", |of| {
+        total(&of.at.incidents, Incident::Duplicate)
+    }),
+    get("getRefusedWhenFull", |of| {
+        total(&of.at.incidents, Incident::Refused)
+    }),
+    get("getDivertedMessages", |of| {
+        total(&of.at.incidents, Incident::Diverted)
+    }),
 ];
 
 pub(super) const QUEUE: &[Attribute<Queue>] = &[
@@ -28,6 +38,19 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
     get("getMessagesReplaced", |of| {
         if_any(of.at.counters().replaced)
     }),
+    get("getMessagesFiltered", |of| {
+        if_any(of.at.incidents().filter().rejected)
+    }),
+    get("getRepeatedRedeliveries", |of| {
+        total(of.at.incidents(), Incident::Redelivered)
+    }),
+    get("getDeadAfterAttempts", |of| {
+        dead(of.at, DeadReason::Attempts)
+    }),
+    get("getDeadWhenRejected", |of| {
+        dead(of.at, DeadReason::Rejected)
+    }),
+    get("getDeadByOperator", |of| dead(of.at, DeadReason::Operator)),
     get("getOldestMessageAge", |of| {
         let since = oldest_due(of.at).and_then(due_since);
         since.map(|at| of.now.wall.saturating_sub(at)).into()
@@ -46,6 +69,14 @@ const fn get<T>(getter: &'static str, read: fn(Look<'_, T>) -> Json) -> Attribut
 /// Most resources never count one, and a sample for each would only enlarge the scrape.
 fn if_any(count: u64) -> Json {
     (count > 0).then_some(count).into()
+}
+
+fn total(incidents: &Incidents, incident: Incident) -> Json {
+    if_any(incidents.total(incident))
+}
+
+fn dead(queue: &Queue, reason: DeadReason) -> Json {
+    total(queue.incidents(), Incident::DeadLettered(reason))
 }
 
 /// The oldest message in memory. If that is scheduled, the oldest that is ready, which needs no search.

@@ -30,9 +30,11 @@ pub mod operation;
 mod pending_reply;
 pub mod query;
 mod queue;
+mod rates;
 mod relocate;
 pub mod request;
 mod resource;
+mod route;
 mod runtime_settings;
 mod sampler;
 mod send;
@@ -111,6 +113,9 @@ pub(crate) struct Management {
     /// Bulk operations that can continue, in the order of their turns.
     bulk_operations: VecDeque<Pending>,
     pending_replies: VecDeque<PendingReply>,
+    /// The questions of other nodes that are still to be answered.
+    questions: explain::Questions,
+    rates: rates::Rates,
     queries: query::Queries,
     /// Bulk operations that wait for a page read, by page and offset.
     awaiting_read: OrderedMap<(PageId, u64), Vec<Pending>>,
@@ -157,7 +162,7 @@ pub(crate) struct Executed {
     reply: Option<Reply>,
     outcome: Outcome,
     deferred: Option<BulkOperation>,
-    list: Option<Box<dyn view::ListJob>>,
+    later: Option<Content>,
 }
 
 /// What an operation wants closed. Only the engine can do that, since it involves several subsystems.
@@ -277,7 +282,7 @@ impl Management {
                     reply,
                     outcome,
                     deferred,
-                    list: None,
+                    later: None,
                     closes,
                 }));
             }
@@ -312,7 +317,7 @@ impl Management {
             from,
             session,
             deferred: None,
-            list: None,
+            later: None,
             closes: Vec::new(),
             is_truncated: false,
         }
@@ -335,7 +340,7 @@ impl Management {
             reply,
             outcome,
             deferred,
-            list,
+            later,
             ..
         } = executed;
         let is_change = request.as_ref().is_some_and(query::may_change);
@@ -362,7 +367,7 @@ impl Management {
             });
             return Ok(());
         }
-        if list.is_none() && router.cx.jobs_of(from) == 0 {
+        if later.is_none() && router.cx.jobs_of(from) == 0 {
             return send_reply(router, from, session, reply, outcome, turn);
         }
         router.cx.begin_job(Some(from));
@@ -371,7 +376,7 @@ impl Management {
             session,
             reply,
             is_change,
-            content: list.map_or(Content::Known(outcome), Content::List),
+            content: later.unwrap_or(Content::Known(outcome)),
         });
         Ok(())
     }
@@ -384,7 +389,7 @@ impl operation::Call<'_, '_> {
             reply: reply.map(|reply| reply.truncated(self.is_truncated)),
             outcome,
             deferred: self.deferred,
-            list: self.list,
+            later: self.later,
             closes: self.closes,
         }
     }

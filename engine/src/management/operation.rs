@@ -8,7 +8,7 @@ use hind_model::json::Json;
 use hind_model::time::Now;
 
 use super::bulk_operation::BulkOperation;
-use super::view::ListJob;
+use super::pending_reply::Content;
 use super::{Close, Management};
 use crate::address::registry::Address;
 use crate::bridge::Bridges;
@@ -148,8 +148,8 @@ pub struct Call<'a, 't> {
     pub(crate) session: SessionId,
     /// A bulk operation that continues after this turn; the reply waits for it.
     pub(super) deferred: Option<BulkOperation>,
-    /// A list that continues after this turn; the reply waits for it.
-    pub(super) list: Option<Box<dyn ListJob>>,
+    /// A list or an explanation that continues after this turn; the reply waits for it.
+    pub(super) later: Option<Content>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
     /// Consumers and sessions that the engine is to close before the reply.
@@ -176,6 +176,8 @@ impl Call<'_, '_> {
             management: self.management,
             router: &self.router,
             bridges: self.bridges,
+            flow: self.flow,
+            transactions: self.transactions,
             cx: self.router.cx,
             now: self.turn.now,
             at,
@@ -189,6 +191,8 @@ pub struct Look<'a, T: ?Sized> {
     pub(super) management: &'a Management,
     pub(super) router: &'a Router<'a>,
     pub(super) bridges: &'a Bridges,
+    pub(super) flow: &'a FlowControl,
+    pub(super) transactions: &'a Transactions,
     pub(super) cx: &'a Context,
     pub(crate) now: Now,
     pub(crate) at: &'a T,
@@ -201,6 +205,8 @@ impl<'a, T: ?Sized> Look<'a, T> {
             management: self.management,
             router: self.router,
             bridges: self.bridges,
+            flow: self.flow,
+            transactions: self.transactions,
             cx: self.cx,
             now: self.now,
             at,

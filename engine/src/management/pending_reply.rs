@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Replies that take several turns: long lists, and those to operations that have started a job.
+//! Replies that take several turns: long lists, explanations, and those to operations that have started a job.
 
 use hind_model::id::{ConnectionId, SessionId};
+use hind_model::json::Json;
+use hind_model::time::{Instant, Now};
 
+use super::explain::Inquiry;
 use super::operation::{Look, Outcome};
 use super::request::Reply;
 use super::view::ListJob;
-use super::{Management, reply_waits, send_reply};
-use crate::bridge::Bridges;
+use super::{Managed, Management, reply_waits, send_reply};
 use crate::context::Context;
-use crate::routing::Router;
 use crate::turn::Turn;
 
 /// A reply that its client waits for. It counts as one of the client's jobs, so its later requests stay behind it.
@@ -26,52 +27,71 @@ pub(super) struct PendingReply {
 #[derive(Debug)]
 pub(super) enum Content {
     List(Box<dyn ListJob>),
+    Inquiry(Box<Inquiry>),
     Known(Outcome),
 }
 
 impl PendingReply {
-    fn is_ready(&self, cx: &Context) -> bool {
-        cx.jobs_of(self.from) == 1
+    /// When it can make progress; `None` while another job of its client runs.
+    fn due(&self, cx: &Context, now: Instant) -> Option<Instant> {
+        (cx.jobs_of(self.from) == 1).then(|| match &self.content {
+            Content::Inquiry(inquiry) => inquiry.waits_until().unwrap_or(now),
+            Content::List(_) | Content::Known(_) => now,
+        })
     }
 }
 
 impl Management {
-    /// Whether a pending reply can make progress.
-    pub(crate) fn can_reply(&self, cx: &Context) -> bool {
-        self.pending_replies.iter().any(|it| it.is_ready(cx))
+    /// Whether a reply or an answer to another node is pending.
+    #[inline]
+    pub(crate) fn has_replies(&self) -> bool {
+        !self.pending_replies.is_empty() || !self.questions.is_empty()
     }
 
-    /// Continues one pending reply, and sends it if it is complete.
-    pub(crate) fn continue_replies(
-        &mut self,
-        router: &mut Router<'_>,
-        bridges: &Bridges,
-        turn: &mut Turn<'_>,
-    ) {
+    /// When [`Management::continue_replies`] can make progress.
+    pub(crate) fn reply_deadline(&self, cx: &Context, now: Instant) -> Option<Instant> {
+        let replies = self.pending_replies.iter().filter_map(|it| it.due(cx, now));
+        replies
+            .chain((!self.questions.is_empty()).then_some(now))
+            .min()
+    }
+
+    /// The subsystems as attributes, lists and explanations read them.
+    pub(super) fn look<'a>(&'a self, managed: &'a Managed<'a>, now: Now) -> Look<'a, ()> {
+        Look {
+            management: self,
+            router: &managed.router,
+            bridges: managed.bridges,
+            flow: managed.flow,
+            transactions: managed.transactions,
+            cx: managed.router.cx,
+            now,
+            at: &(),
+        }
+    }
+
+    /// Continues one answer to another node and one pending reply, and sends those that are complete.
+    pub(crate) fn continue_replies(&mut self, mut managed: Managed<'_>, turn: &mut Turn<'_>) {
+        self.answer_question(&mut managed, turn.now);
+        if !self.rates.continue_sampling(&mut managed.router.cx.state) {
+            return;
+        }
+        let (cx, now) = (&*managed.router.cx, turn.now.monotonic);
         let mut all = self.pending_replies.iter();
-        let ready = all.position(|it| it.is_ready(router.cx));
+        let ready = all.position(|it| it.due(cx, now).is_some_and(|at| at <= now));
         let Some(mut pending) = ready.and_then(|at| self.pending_replies.remove(at)) else {
             return;
         };
-        let outcome = match pending.content {
-            Content::Known(outcome) => outcome,
-            Content::List(mut list) => {
-                let look = Look {
-                    management: self,
-                    router,
-                    bridges,
-                    cx: router.cx,
-                    now: turn.now,
-                    at: &(),
-                };
-                let (units, result) = list.step(look);
-                router.cx.spend(units);
-                let Some(result) = result else {
-                    pending.content = Content::List(list);
-                    return self.pending_replies.push_back(pending);
-                };
-                Ok(result)
-            }
+        let look = self.look(&managed, turn.now);
+        let (units, outcome) = match &mut pending.content {
+            Content::Known(outcome) => (0, Some(std::mem::replace(outcome, Ok(Json::Null)))),
+            Content::List(list) => with_outcome(list.step(look)),
+            Content::Inquiry(inquiry) => with_outcome(inquiry.step(look)),
+        };
+        let router = &mut managed.router;
+        router.cx.spend(units);
+        let Some(outcome) = outcome else {
+            return self.pending_replies.push_back(pending);
         };
         let from = pending.from;
         if reply_waits(&router.cx.gate, pending.is_change) {
@@ -81,4 +101,8 @@ impl Management {
         let _ = send_reply(router, from, pending.session, pending.reply, outcome, turn);
         router.cx.end_job(Some(from), turn);
     }
+}
+
+fn with_outcome((units, result): (u64, Option<Json>)) -> (u64, Option<Outcome>) {
+    (units, result.map(Ok))
 }

@@ -59,8 +59,10 @@ fn end_packet(
         // The message has this id, but was not sent on this connection.
         return Err(UNKNOWN);
     }
-    let queue = cx.state.queues.get(flight.queue);
-    let is_there = queue.is_some_and(|queue| queue.entry(flight.message).is_some());
+    let is_there = cx.state.queues.get_mut(flight.queue).is_some_and(|queue| {
+        queue.note_packet_acknowledged(from, turn.now.wall);
+        queue.entry(flight.message).is_some()
+    });
     if cx.settings.audit.message {
         cx.audit_acknowledged(from, flight.queue, &[flight.message], turn);
     }

@@ -65,6 +65,8 @@ pub struct Consumer {
     pub(crate) last_delivered: u64,
     /// The time of the last acknowledgement, ms since 1970; 0 = never.
     pub(crate) last_acknowledged: u64,
+    /// The time of the first delivery since it last settled one, ms since 1970; 0 = none.
+    pub(crate) unanswered_since: u64,
     /// How many messages it had settled at the previous slow consumer check.
     pub(super) settled_at_check: Option<u64>,
     /// Per priority level: every message up to this id was examined and skipped, or is in `returned`.
@@ -108,6 +110,7 @@ impl Consumer {
             acknowledged: 0,
             last_delivered: 0,
             last_acknowledged: 0,
+            unanswered_since: 0,
             settled_at_check: None,
             scanned: Default::default(),
             returned: OrderedSet::new(),
@@ -144,6 +147,14 @@ impl Consumer {
         self.returned.remove(&(rank, message.id));
         if self.declined.len() > REMEMBERED {
             self.declined.pop_first();
+        }
+    }
+
+    /// Records the time of a delivery, which the client settles unless it is pre-settled.
+    pub(super) fn note_delivery(&mut self, awaits_outcome: bool, wall: u64) {
+        self.last_delivered = wall;
+        if awaits_outcome && self.unanswered_since == 0 {
+            self.unanswered_since = wall;
         }
     }
 

@@ -51,35 +51,6 @@ impl<'m, P: Fn() -> Option<&'m str>> Fields for WithPublisher<'m, P> {
 }
 
 impl Queue {
-    /// Whether a message may enter the queue. As in Artemis, a `purge-on-no-consumers` queue accepts nothing while it
-    /// has no consumers. `publisher` returns the sender's client id, if it has one.
-    pub fn accepts<'m>(
-        &self,
-        message: &'m Message,
-        publisher: impl Fn() -> Option<&'m str>,
-    ) -> bool {
-        self.is_open()
-            && !self.filter_broken
-            && !self.is_unroutable
-            && self
-                .filter
-                .as_ref()
-                .is_none_or(|filter| filter.matches(&WithPublisher { message, publisher }))
-    }
-
-    /// Whether it is enabled, and is not a `purge-on-no-consumers` queue without consumers.
-    pub(crate) fn is_open(&self) -> bool {
-        self.options.enabled && !(self.options.purge_on_no_consumers && self.has_no_consumers())
-    }
-
-    /// Whether the message is from the client that this no-local subscription excludes.
-    pub fn is_excluded(&self, message: &Message) -> bool {
-        self.excludes.as_ref().is_some_and(|client_id| {
-            let published = message.published.as_ref();
-            published.is_some_and(|published| published.client_id == *client_id)
-        })
-    }
-
     /// Whether this is a shared subscription, on which MQTT reserves in-flight messages for their client.
     pub fn is_shared_subscription(&self) -> bool {
         self.is_shared() && self.routing() == RoutingType::Multicast
@@ -133,7 +104,7 @@ impl Queue {
             }
         }
         consumer.charge(&entry.message);
-        consumer.last_delivered = wall;
+        consumer.note_delivery(!matches!(terms, Terms::BySending), wall);
         let (delivery, packet, record) = match terms {
             Terms::ByDelivery => (consumer.unsettled.push(id), None, None),
             // The client must settle a large message once it has read the body.
@@ -285,6 +256,17 @@ impl Queue {
         let mut of = self.consumers.range(of);
         of.find(|(_, consumer)| consumer.active)
             .map(|(key, _)| *key)
+    }
+
+    /// Records that an MQTT client has acknowledged a packet of this queue.
+    pub(crate) fn note_packet_acknowledged(&mut self, by: ConnectionId, wall: u64) {
+        let consumer = match self.consumers.len() {
+            1 => self.consumers.iter_mut().next(),
+            _ => self.consumers.range_mut((by, ConsumerId(0))..).next(),
+        };
+        if let Some((_, consumer)) = consumer.filter(|(key, _)| key.0 == by) {
+            (consumer.last_acknowledged, consumer.unanswered_since) = (wall, 0);
+        }
     }
 
     /// Resumes delivery to a consumer whose client accepts packets again.

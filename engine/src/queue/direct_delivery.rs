@@ -57,7 +57,7 @@ impl Queue {
             packet = Some(Packet { id, qos, again });
         }
         consumer.charge(message);
-        consumer.last_delivered = wall;
+        consumer.note_delivery(packet.is_some(), wall);
         let is_exhausted = !consumer.can_receive();
         self.counters.added += 1;
         self.counters.acknowledged += 1;

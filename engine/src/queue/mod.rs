@@ -2,6 +2,7 @@
 //! A queue: its messages, the delivery state of each, and its consumers.
 
 mod accessors;
+pub(crate) mod admission;
 pub(crate) mod browse;
 pub mod consumer;
 mod deliver;
@@ -48,6 +49,7 @@ use hind_model::selector::Selector;
 use crate::compat::with_released_fields;
 use crate::consumer_key::ConsumerKey;
 use crate::id_map::IdMap;
+use crate::incident::Incidents;
 use crate::storage::record::{PagePlace, QueueRecord};
 use browse::Browser;
 use consumer::Consumer;
@@ -156,6 +158,7 @@ with_released_fields! {
         is_unroutable: bool,
         /// Whether its messages are being handed to another node.
         is_handed_over: bool,
+        incidents: Incidents,
         /// Created by its first sample or listing.
         message_counter: Option<Box<message_counter::MessageCounter>>,
         /// When the queue's timer for scheduled messages fires, ms since 1970.
@@ -219,6 +222,7 @@ impl Queue {
             no_local_of: None,
             excludes: None,
             counters: Counters::default(),
+            incidents: Incidents::default(),
             message_counter: None,
             alarm: None,
             cursor: LazyCursor::default(),

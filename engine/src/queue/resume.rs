@@ -15,6 +15,11 @@ impl Queue {
         self.consumers.is_empty() && self.sources == 0
     }
 
+    /// Whether an AMQP link is attached to it that may resume, or was.
+    pub(crate) fn has_sources(&self) -> bool {
+        self.sources > 0
+    }
+
     /// Takes a consumer's unsettled deliveries, and reserves their messages.
     pub(crate) fn suspend(&mut self, key: ConsumerKey) -> Unsettled {
         let consumer = self.consumers.get_mut(&key);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Running message counts, so that management need not scan a queue.
 
+use hind_model::id::MessageId;
 use hind_model::message::Message;
 
 use super::Queue;
 use crate::address::ledger::Ledger;
+use crate::incident::{Incident, Incidents};
 
 /// Why a message leaves a queue for good: Artemis counts each apart (`MessagesAcknowledged`, `MessagesExpired`,
 /// `MessagesKilled`).
@@ -112,6 +114,22 @@ impl Queue {
     /// Counts messages that leave the queue.
     pub(crate) fn count_departures(&mut self, why: Departure, count: u64) {
         *self.counters.of(why) += count;
+    }
+
+    /// What has kept its messages from their consumers.
+    pub(crate) fn incidents(&self) -> &Incidents {
+        &self.incidents
+    }
+
+    /// Counts messages that did not reach a consumer as they should.
+    pub(crate) fn count_incident(&mut self, incident: Incident, count: u64, wall: u64) {
+        let acknowledged = self.counters.acknowledged;
+        self.incidents.add(incident, count, acknowledged, wall);
+    }
+
+    /// Records that a consumer has released messages, of which `first` is the oldest.
+    pub(crate) fn count_release(&mut self, first: MessageId, wall: u64) {
+        self.incidents.add_released(first, wall);
     }
 
     /// Sets the count of added messages to zero.

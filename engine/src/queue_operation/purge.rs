@@ -6,6 +6,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::remove::{remove_messages, remove_paged};
 use crate::context::Context;
+use crate::incident::Incident;
 use crate::queue::tally::Departure;
 use crate::storage::record::{PagePlace, Record};
 use crate::turn::{Turn, Unit};
@@ -41,13 +42,19 @@ impl Purges {
         };
         queue.begin_purge(count);
         let delivering = queue.delivering_places();
+        let purged = count.saturating_sub(delivering.len() as u64);
+        let incident = match queue.options().purge_on_no_consumers && queue.has_no_consumers() {
+            true => Incident::Purged,
+            false => Incident::Removed,
+        };
+        queue.count_incident(incident, purged, turn.now.wall);
         let places = delivering.iter().filter_map(|(_, place)| *place).collect();
         purge_pages(cx, id, PageId(u64::MAX), &places, turn);
         self.up_to.insert(id, last);
         if !cx.is_exhausted() {
             self.continue_purges(cx, turn);
         }
-        count.saturating_sub(delivering.len() as u64)
+        purged
     }
 
     /// Removes the next portion of messages.
@@ -85,6 +92,8 @@ pub(crate) fn purge_returned(
     let queue = cx.state.queues.get(id);
     if queue.is_some_and(|queue| queue.options().purge_on_no_consumers && queue.has_no_consumers())
     {
+        let count = messages.len() as u64;
+        (cx.state.queues).count_incident(id, Incident::Purged, count, turn.now.wall);
         remove_messages(cx, None, id, messages, Departure::Killed, false, turn);
     }
 }

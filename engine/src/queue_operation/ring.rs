@@ -6,6 +6,7 @@ use hind_model::ordered::OrderedSet;
 
 use super::purge::purge_pages;
 use crate::context::Context;
+use crate::incident::Incident;
 use crate::queue::tally::Departure;
 use crate::state::State;
 use crate::turn::Turn;
@@ -31,6 +32,7 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
             let replaced = count.saturating_sub(cx.state.message_count(id));
             if let Some(queue) = cx.state.queues.get_mut(id) {
                 queue.count_departures(Departure::Replaced, replaced);
+                queue.count_incident(Incident::Replaced, replaced, turn.now.wall);
             }
         }
     }

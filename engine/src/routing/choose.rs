@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which queues take a message: every multicast queue that accepts it, and one anycast queue of each address.
 
+use std::sync::Arc;
+
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
+use super::cluster::balance::Sent;
 use super::cluster::remote_address::reaches_remote_queues;
 use super::fan_out::Matches;
 use super::{Router, Target};
@@ -27,63 +30,79 @@ pub(super) fn takes(
     routing: Option<RoutingType>,
     from: Option<ConnectionId>,
 ) -> bool {
-    let other_type = routing.is_some_and(|routing| routing != queue.routing());
-    let unwanted = from.is_some() && queue.no_local_of() == from;
     let publisher = || cx.clients.get(from?)?.client_id();
-    !other_type && !unwanted && !queue.is_excluded(message) && queue.accepts(message, publisher)
+    queue.exclusion(message, routing, from, publisher).is_none()
 }
 
 impl Router<'_> {
     /// The queues for a message. A wildcard address counts as an address of its own, so its anycast queues get a copy.
-    /// With `overflows` (see [`overflows`]), the queues of full addresses are left out.
-    pub(super) fn choose(
-        &mut self,
-        message: &Message,
-        target: Target,
-        routing: Option<RoutingType>,
-        from: Option<ConnectionId>,
-        overflows: bool,
-        matches: Option<Matches>,
-    ) -> Chosen {
-        let mut chosen = Chosen::default();
-        let clients = &self.cx.clients;
-        let publisher = || clients.get(from?)?.client_id();
-        if let Some(queue) = target.queue {
-            let queue = self.cx.state.queues.get(queue).filter(|_| !overflows);
-            if let Some(queue) = queue.filter(|queue| queue.accepts(message, publisher)) {
-                chosen.add(queue, message);
+    /// If the message [`overflows`], the queues of full addresses are left out.
+    pub(super) fn choose(&mut self, sent: Sent<'_>, matches: Option<Matches>, wall: u64) -> Chosen {
+        let (cx, mut chosen) = (&mut *self.cx, Chosen::default());
+        if let Some(queue) = sent.target.queue {
+            let publisher = || cx.clients.get(sent.from?)?.client_id();
+            if let Some(queue) = cx.state.queues.get_mut(queue).filter(|_| !sent.overflows)
+                && queue.count_admission(queue.exclusion_by_name(sent.message, publisher), wall)
+            {
+                chosen.add(queue, sent.message);
             }
             return chosen;
         }
-        let mut reach = self.cx.state.addresses.reach(target.address);
-        if let Some(matches) = matches.filter(|_| !overflows) {
+        let mut reach = cx.state.addresses.reach(sent.target.address);
+        if sent.overflows {
+            reach = with_capacity(cx, self.pages, &reach);
+        } else if let Some(matches) = matches {
             reach = matches.choose(&reach, &mut chosen);
         }
-        // One unit covers a direct delivery, too.
-        self.cx.state.work.spend_each(reach.len());
-        if !message.durable {
-            chosen.volatile.reserve(reach.len());
-        }
-        let mut anycast: SmallVec<[(AddressId, QueueId); 4]> = SmallVec::new();
-        for queue in reach.iter().filter_map(|id| self.cx.state.queues.get(*id)) {
-            if overflows && !has_capacity(self.cx, self.pages, queue.address_id())
-                || !takes(self.cx, queue, message, routing, from)
-            {
-                continue;
-            }
-            match queue.routing() {
-                RoutingType::Multicast => chosen.add(queue, message),
-                RoutingType::Anycast => anycast.push((queue.address_id(), queue.id())),
-            }
-        }
-        // The queues of one address are adjacent in `reach`.
-        for candidates in anycast.chunk_by(|a, b| a.0 == b.0) {
-            let next = next_anycast(&mut self.cx.state, candidates, message, from);
-            if let Some(queue) = next.and_then(|id| self.cx.state.queues.get(id)) {
-                chosen.add(queue, message);
-            }
-        }
+        let publisher = || cx.clients.get(sent.from?)?.client_id();
+        choose_among(&mut cx.state, &reach, sent, publisher, &mut chosen, wall);
         chosen
+    }
+}
+
+/// Those of the queues whose addresses have capacity.
+fn with_capacity(cx: &Context, pages: &PageStore, queues: &[QueueId]) -> Arc<[QueueId]> {
+    let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
+    let queues = queues.filter(|it| has_capacity(cx, pages, it.address_id()));
+    queues.map(Queue::id).collect()
+}
+
+/// Adds those of the queues in `reach` that get the message.
+#[inline]
+fn choose_among<'m>(
+    state: &mut State,
+    reach: &[QueueId],
+    sent: Sent<'m>,
+    publisher: impl Fn() -> Option<&'m str> + Copy,
+    chosen: &mut Chosen,
+    wall: u64,
+) {
+    let (message, from) = (sent.message, sent.from);
+    // One unit covers a direct delivery, too.
+    state.work.spend_each(reach.len());
+    if !message.durable {
+        chosen.volatile.reserve(reach.len());
+    }
+    let mut anycast: SmallVec<[(AddressId, QueueId); 4]> = SmallVec::new();
+    for id in reach {
+        let Some(queue) = state.queues.get_mut(*id) else {
+            continue;
+        };
+        let exclusion = queue.exclusion(message, sent.routing, from, publisher);
+        if !queue.count_admission(exclusion, wall) {
+            continue;
+        }
+        match queue.routing() {
+            RoutingType::Multicast => chosen.add(queue, message),
+            RoutingType::Anycast => anycast.push((queue.address_id(), queue.id())),
+        }
+    }
+    // The queues of one address are adjacent in `reach`.
+    for candidates in anycast.chunk_by(|a, b| a.0 == b.0) {
+        let next = next_anycast(state, candidates, message, from);
+        if let Some(queue) = next.and_then(|id| state.queues.get(id)) {
+            chosen.add(queue, message);
+        }
     }
 }
 

@@ -17,9 +17,10 @@ use smallvec::{SmallVec, smallvec};
 use super::choose::overflows;
 use super::target::{has_bindings, lacks_queue, queue_target};
 use super::{Router, Target, note_unrouted};
-use crate::address::divert::{Divert, DivertRouting, Diverts};
+use crate::address::divert::{Divert, DivertRouting, Diverts, round_robin};
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::note_dropped;
+use crate::incident::Incident;
 use crate::notice::Notice;
 use crate::paging::admission::drops;
 use crate::routed::Routed;
@@ -30,7 +31,7 @@ use crate::turn::Turn;
 
 /// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
 /// it has reached.
-const COPIES_MAX: usize = 1_000;
+pub(crate) const COPIES_MAX: usize = 1_000;
 
 /// The result of applying diverts to a message.
 #[derive(Debug, Default)]
@@ -72,13 +73,14 @@ impl Router<'_> {
         diverted.applies = !diverts.is_empty();
         diverted.exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
         diverts.retain(|divert| divert.deployment.exclusive == diverted.exclusive);
-        if !diverted.exclusive {
-            self.own.diverts.round_robin(&mut diverts);
-        }
-        let is_first = self.own.diverts.path.is_empty();
-        if !diverted.exclusive {
+        if diverted.exclusive {
+            let addresses = &mut self.cx.state.addresses;
+            addresses.count_incident(target.address, Incident::Diverted, turn.now.wall);
+        } else {
+            round_robin(&mut self.own.diverts.next, &mut diverts);
             self.own.diverts.passed.push(target.address);
         }
+        let is_first = self.own.diverts.path.is_empty();
         for divert in diverts {
             self.own.diverts.path.push(divert.deployment.name.clone());
             let original = Original {
@@ -112,7 +114,8 @@ impl Router<'_> {
         let routing = routing_after(divert, original.routing);
         let Some(target) = self.forwarding_target(forwarding, routing, turn) else {
             let address = self.cx.state.addresses.id(split_fqqn(forwarding).0)?;
-            note_unrouted(self.cx, address, routing, false, turn);
+            let (state, settings) = (&mut self.cx.state, &self.cx.settings);
+            note_unrouted(state, settings, address, routing, false, turn);
             return None;
         };
         if self.own.diverts.passed.contains(&target.address) {
@@ -126,7 +129,12 @@ impl Router<'_> {
             return None;
         }
         self.own.diverts.copies += 1;
-        let copy = copy_of(original, divert, forwarding.clone());
+        let copy = copy_of(
+            original.message,
+            original.address,
+            divert,
+            forwarding.clone(),
+        );
         let routed = self.route(copy.into(), target, routing, original.from, turn);
         // The duplicate id is recorded only for the original address.
         Some(Routed {
@@ -316,7 +324,7 @@ impl Diverts {
 }
 
 /// The routing type of the divert's copy of a message that has `routing`.
-fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
+pub(crate) fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
     match divert.deployment.routing {
         DivertRouting::Strip => None,
         DivertRouting::Pass => routing,
@@ -325,10 +333,15 @@ fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<Routin
 }
 
 /// The copy for the forwarding address, with properties that name its origin (manual, chapter Copied Message Properties).
-fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Message {
+pub(crate) fn copy_of(
+    original: &Message,
+    reached: &str,
+    divert: &Divert,
+    forwarding: Arc<str>,
+) -> Message {
     let headers = &divert.deployment.headers;
-    let gathered = (!headers.is_empty()).then(|| original.message.gathered());
-    let message = gathered.as_ref().unwrap_or(original.message);
+    let gathered = (!headers.is_empty()).then(|| original.gathered());
+    let message = gathered.as_ref().unwrap_or(original);
     let asked = message.asked_routing().map(Value::Byte);
     let mut replaced = vec![
         properties::ORIGINAL_ADDRESS,
@@ -341,7 +354,7 @@ fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Me
     replaced.extend(headers.iter().map(|(name, _)| &**name));
     let mut properties = message.properties.without(&replaced);
     let id = i64::try_from(message.id.0).unwrap_or(i64::MAX);
-    properties.push(properties::ORIGINAL_ADDRESS, Value::Text(original.address));
+    properties.push(properties::ORIGINAL_ADDRESS, Value::Text(reached));
     properties.push(
         properties::ORIGINAL_QUEUE,
         Value::Text(&divert.deployment.name),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A send to thousands of queues, over several turns.
 //!
-//! 1. The queues are matched against the message, a portion per turn. This changes no state.
+//! 1. The queues are matched against the message, a portion per turn. This changes only the counts of their filters.
 //! 2. The send is carried out in one step like any other, but with those results: it is checked and admitted, and one
 //!    journal record names all its queues. So a crash or failover leaves the message on all of them or on none.
 //! 3. The message is put on the queues, a portion per turn. As always, it is deliverable once its record is durable.
@@ -18,7 +18,6 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
 use smallvec::IntoIter;
 
-use super::choose::takes;
 use super::limit_expiration;
 use super::stamp::stamp_with;
 use crate::context::Context;
@@ -117,6 +116,7 @@ impl FanOuts {
     pub(crate) fn continue_matching(
         &mut self,
         cx: &mut Context,
+        wall: u64,
     ) -> Option<(ConnectionId, SessionId, Send)> {
         let job = self.matching.front_mut()?;
         let from = job.matches.from;
@@ -126,12 +126,13 @@ impl FanOuts {
             }
             cx.spend(1);
             job.next += 1;
-            let queue = cx.state.queues.get(id);
+            let queue = cx.state.queues.get_mut(id);
             let Some(queue) = queue.filter(|it| it.routing() == RoutingType::Multicast) else {
                 continue;
             };
-            let is_taken = takes(cx, queue, &job.stamped, job.send.routing, Some(from));
-            let found = is_taken.then(|| Match {
+            let publisher = || cx.clients.get(from)?.client_id();
+            let exclusion = queue.exclusion(&job.stamped, job.send.routing, Some(from), publisher);
+            let found = queue.count_admission(exclusion, wall).then(|| Match {
                 address: queue.address_id(),
                 is_logged: queue.logs(&job.stamped),
             });

@@ -22,13 +22,14 @@ use super::choose::takes;
 use super::cluster::relay::{relay, relayed_from};
 use super::named::{Named, ids_in, reaches};
 use super::target::check_sender;
-use super::undelivered::{Cause, copy_of};
+use super::undelivered::{Cause, dead_copy_of};
 use super::{Router, Target, bridge_id, bridged};
 use crate::address::full_policy::Verdict;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::is_cluster_link;
+use crate::incident::{DeadReason, Incident};
 use crate::notice::Notice;
 use crate::paging::admission::drops;
 use crate::state::State;
@@ -328,8 +329,13 @@ fn dead_letter(
     let settings = router.cx.settings_for(name);
     let target = router.undelivered_target(&settings, &message, name, Cause::Dead, turn);
     let routed = target.map(|(target, address)| {
-        router.route_copy(copy_of(&message, None, None), target, address, turn)
+        let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
+        router.route_copy(copy, target, address, turn)
     });
+    let addresses = &mut router.cx.state.addresses;
+    if let Some(address) = addresses.id(name) {
+        addresses.count_incident(address, Incident::Unrouted, turn.now.wall);
+    }
     let Some(routed) = routed.filter(|routed| routed.reaches_a_queue()) else {
         router.cx.dropped.dead += 1;
         let last = router

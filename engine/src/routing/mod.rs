@@ -11,7 +11,7 @@ pub(crate) mod cluster;
 mod create_queue;
 pub(crate) mod delete_address;
 pub(crate) mod deploy;
-mod divert;
+pub(crate) mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
 mod named;
@@ -46,11 +46,14 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::flow_control::address_full::{is_cluster_link, note_dropped};
+use crate::incident::Incident;
 use crate::notice::Notice;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routed::{Chosen, Routed, duplicate_record, is_duplicate};
+use crate::settings::ClusteredSettings;
+use crate::state::State;
 use crate::turn::{Turn, Unit};
 use advisory::Advisories;
 use choose::overflows;
@@ -174,6 +177,8 @@ impl Router<'_> {
         }
         if verdict == Verdict::Drop {
             if duplicate {
+                let addresses = &mut self.cx.state.addresses;
+                addresses.count_incident(target.address, Incident::Duplicate, turn.now.wall);
                 self.cx.wait_for_everything(from, turn);
             }
             self.cx.commit(Some(from), &unit, true, turn);
@@ -315,25 +320,25 @@ impl Router<'_> {
         let mut overflows = is_judged
             && !diverted.exclusive
             && overflows(self.cx, self.pages, self.cluster, target, diverted.applies);
+        let sent = Sent {
+            message: &message,
+            target,
+            routing,
+            from,
+            overflows,
+            is_judged,
+        };
         let mut chosen = match (diverted.exclusive, &named) {
             (true, _) => Chosen::default(),
             (false, Some(named)) if !overflows => {
                 choose_named(self.cx, &message, target.address, named)
             }
             (false, Some(_)) => Chosen::default(),
-            (false, None) => self.choose(&message, target, routing, from, overflows, matches),
+            (false, None) => self.choose(sent, matches, turn.now.wall),
         };
         chosen.is_moved = is_moved;
         let has_group = is_grouped(&self.cx.settings, &message);
         if (has_group || !self.cluster.bindings.is_empty()) && !diverted.exclusive {
-            let sent = Sent {
-                message: &message,
-                target,
-                routing,
-                from,
-                overflows,
-                is_judged,
-            };
             let forwards = match (&named, purpose) {
                 (Some(named), _) => self
                     .cluster
@@ -353,7 +358,8 @@ impl Router<'_> {
             note_dropped(self.cx, target.address, Some(fill), turn);
         } else if chosen.is_empty() && diverted.copies.is_empty() {
             let is_published = message.published.is_some();
-            note_unrouted(self.cx, target.address, routing, is_published, turn);
+            let (state, settings) = (&mut self.cx.state, &self.cx.settings);
+            note_unrouted(state, settings, target.address, routing, is_published, turn);
         } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
@@ -374,19 +380,22 @@ impl Router<'_> {
 /// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
 /// deleted temporary topic is among the last.
 pub(crate) fn note_unrouted(
-    cx: &mut Context,
+    state: &mut State,
+    settings: &ClusteredSettings,
     id: AddressId,
     routing: Option<RoutingType>,
     is_published: bool,
     turn: &mut Turn<'_>,
 ) {
-    let Some(address) = cx.state.addresses.get_mut(id) else {
+    let addresses = &mut state.addresses;
+    addresses.count_incident(id, Incident::Unrouted, turn.now.wall);
+    let Some(address) = addresses.get_mut(id) else {
         return;
     };
     address.unrouted += 1;
     address.last_unrouted = Some((turn.now.wall, routing));
     let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
-    let is_notification = address.record.name == cx.settings.management.notification_address;
+    let is_notification = address.record.name == settings.management.notification_address;
     let is_expected = is_published || is_topic || is_notification || address.record.temporary;
     if address.unrouted == 1 && !is_expected {
         turn.notices.push(Notice::Unrouted {

@@ -12,6 +12,7 @@ use hind_model::message::{Message, properties};
 use super::target::queue_target;
 use super::{Router, Target};
 use crate::context::Context;
+use crate::incident::DeadReason;
 use crate::queue::Queue;
 use crate::queue::tally::Departure;
 use crate::routed::Routed;
@@ -79,7 +80,7 @@ impl Router<'_> {
         }
         let (target, target_name) =
             self.undelivered_target(&settings, message, &name, Cause::Dead, turn)?;
-        let copy = copy_of(message, None, None);
+        let copy = dead_copy_of(message, None, DeadReason::Unroutable, turn.now.wall);
         Some(self.route_copy(copy, target, target_name, turn))
     }
 
@@ -123,9 +124,7 @@ impl Router<'_> {
         if creates {
             let sent_to = split_fqqn(&message.address).0;
             let queue = format!("{}{sent_to}{}", undelivered.prefix, undelivered.suffix);
-            let quoted = sent_to.replace('\'', "''");
-            let filter = format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS);
-            self.create_undelivered_queue(address, &queue, &filter, turn);
+            self.create_undelivered_queue(address, &queue, &origin_filter(sent_to), turn);
         }
         let (address, queue) = (self.bound_address(address, turn)?, None);
         Some((Target { address, queue }, name.into()))
@@ -145,6 +144,12 @@ impl Router<'_> {
             self.create_broker_queue(address, queue, routing, filter, turn);
         }
     }
+}
+
+/// The filter of the auto-created dead-letter or expiry queue for an address.
+pub(crate) fn origin_filter(address: &str) -> String {
+    let quoted = address.replace('\'', "''");
+    format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS)
 }
 
 /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
@@ -171,6 +176,29 @@ pub(crate) fn undelivered_settings(
 /// actual expiry of an earlier copy stay unless there are newer values. The duplicate id is removed, because several queues
 /// may dead-letter the same message.
 pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
+    let expired = expired.map(|wall| (properties::ACTUAL_EXPIRY, time(wall)));
+    copy_with(message, queue, expired.as_slice())
+}
+
+/// [`copy_of`] for a dead letter, which also has the reason and the time.
+pub(crate) fn dead_copy_of(
+    message: &Message,
+    queue: Option<&str>,
+    reason: DeadReason,
+    wall: u64,
+) -> Message {
+    let added = [
+        (properties::DEAD_REASON, Value::Text(reason.word())),
+        (properties::DEAD_TIME, time(wall)),
+    ];
+    copy_with(message, queue, &added)
+}
+
+fn time(wall: u64) -> Value<'static> {
+    Value::Long(i64::try_from(wall).unwrap_or(i64::MAX))
+}
+
+fn copy_with(message: &Message, queue: Option<&str>, added: &[(&str, Value<'_>)]) -> Message {
     let asked = message.asked_routing().map(Value::Byte);
     let mut replaced = vec![
         properties::ORIGINAL_ADDRESS,
@@ -179,12 +207,14 @@ pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u6
         properties::ROUTING_TYPE,
         properties::SCHEDULED_DELIVERY,
         properties::DUPLICATE_ID,
+        properties::DEAD_REASON,
+        properties::DEAD_TIME,
     ];
     // The queue ids of a message that was waiting for another node.
     let names = message.properties.iter().map(|(name, _)| name);
     replaced.extend(names.filter(|name| name.starts_with(properties::ROUTE_TO)));
     replaced.extend(asked.map(|_| properties::ORIGINAL_ROUTING_TYPE));
-    replaced.extend(expired.map(|_| properties::ACTUAL_EXPIRY));
+    replaced.extend(added.iter().map(|(name, _)| *name));
     let mut properties = message.properties.without(&replaced);
     let (address, _) = split_fqqn(&message.address);
     let id = i64::try_from(message.id.0).unwrap_or(i64::MAX);
@@ -196,9 +226,8 @@ pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u6
     if let Some(asked) = asked {
         properties.push(properties::ORIGINAL_ROUTING_TYPE, asked);
     }
-    if let Some(wall) = expired {
-        let wall = i64::try_from(wall).unwrap_or(i64::MAX);
-        properties.push(properties::ACTUAL_EXPIRY, Value::Long(wall));
+    for (name, value) in added {
+        properties.push(name, *value);
     }
     Message {
         expiration: 0,

@@ -16,6 +16,7 @@ use hind_model::time::Instant;
 
 use crate::cluster::destination::Destination;
 use crate::cluster::member::MemberId;
+use crate::incident::DeadReason;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::roaming::unwrap_message;
@@ -23,7 +24,7 @@ use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::routing::cluster::members::name_prefix;
-use crate::routing::undelivered::{Cause, copy_of};
+use crate::routing::undelivered::{Cause, dead_copy_of};
 use crate::turn::Turn;
 
 /// The longest wait for the next paged messages.
@@ -199,7 +200,7 @@ impl Forgetting {
             router.undelivered_target(&settings, message, sent_to, Cause::Dead, turn)?;
         let copy = Message {
             address,
-            ..copy_of(message, queue, None)
+            ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)
         };
         let routed = Some(router.route_to(copy.into(), target, None, None, turn))
             .filter(Routed::reaches_a_queue);

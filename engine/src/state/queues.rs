@@ -8,6 +8,7 @@ use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
 
 use crate::id_map::IndexedMap;
+use crate::incident::Incident;
 use crate::queue::Queue;
 use crate::storage::record::QueueRecord;
 
@@ -71,6 +72,19 @@ impl Queues {
             .range::<str, _>((Bound::Included(name), Unbounded));
         let around = after.take(count).chain(before.rev().take(count));
         around.map(|(name, _)| name)
+    }
+
+    /// [`Queue::count_incident`], if the queue exists.
+    pub(crate) fn count_incident(
+        &mut self,
+        id: QueueId,
+        incident: Incident,
+        count: u64,
+        wall: u64,
+    ) {
+        if let Some(queue) = self.get_mut(id) {
+            queue.count_incident(incident, count, wall);
+        }
     }
 
     /// All queues, oldest first. Faster than [`Queues::iter`].

@@ -22,6 +22,12 @@ pub const ORIGINAL_MESSAGE_ID: &str = "_AMQ_ORIG_MESSAGE_ID";
 pub const ORIGINAL_ROUTING_TYPE: &str = "_AMQ_ORIG_ROUTING_TYPE";
 /// When an expired message really expired, ms since 1970.
 pub const ACTUAL_EXPIRY: &str = "_AMQ_ACTUAL_EXPIRY";
+/// Why the broker dead-lettered a message: `attempts`, `rejected`, `unroutable` or `operator`.
+#[doc(hidden)]
+pub const DEAD_REASON: &str = "_HIND_DEAD_REASON";
+/// When it did so, ms since 1970.
+#[doc(hidden)]
+pub const DEAD_TIME: &str = "_HIND_DEAD_TIME";
 /// When a scheduled message is to be delivered, ms since 1970.
 pub const SCHEDULED_DELIVERY: &str = "_AMQ_SCHED_DELIVERY";
 /// Why an OpenWire consumer had a message dead-lettered.

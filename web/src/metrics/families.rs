@@ -52,6 +52,11 @@ const fn dropped(attribute: &'static str) -> Column {
     column("artemis_address_dropped_messages_total", attribute, help)
 }
 
+const fn dead(attribute: &'static str) -> Column {
+    let help = "Messages that left the queue for its dead-letter address";
+    column("artemis_dead_lettered_messages_total", attribute, help)
+}
+
 #[rustfmt::skip]
 pub(super) const BROKER: &[Column] = &[
     column("artemis_connection_count", "ConnectionCount", "Open connections"),
@@ -74,6 +79,9 @@ pub(super) const ADDRESS: &[Column] = &[
     dropped("DroppedWhenFull").labelled(r#",reason="full""#),
     dropped("DroppedExpired").labelled(r#",reason="expired""#),
     dropped("DroppedUndeliverable").labelled(r#",reason="undeliverable""#),
+    column("artemis_duplicate_messages_total", "DuplicateMessages", "Messages discarded because the address had seen their duplicate id"),
+    column("artemis_refused_messages_total", "RefusedWhenFull", "Messages refused because the address or the disk was full"),
+    column("artemis_diverted_messages_total", "DivertedMessages", "Messages that an exclusive divert took from the address"),
 ];
 
 #[rustfmt::skip]
@@ -97,6 +105,11 @@ pub(super) const QUEUE: &[Column] = &[
     column("artemis_consumer_count", "ConsumerCount", "Consumers of the queue"),
     column("artemis_oldest_message_age_seconds", "OldestMessageAge", "Age of the oldest message that is due"),
     column("artemis_replaced_messages_total", "MessagesReplaced", "Messages displaced from a last-value or ring queue"),
+    column("artemis_filtered_messages_total", "MessagesFiltered", "Messages that the filter of the queue rejected"),
+    column("artemis_repeated_redeliveries_total", "RepeatedRedeliveries", "Returns of a message to the queue, from its third on"),
+    dead("DeadAfterAttempts").labelled(r#",reason="attempts""#),
+    dead("DeadWhenRejected").labelled(r#",reason="rejected""#),
+    dead("DeadByOperator").labelled(r#",reason="operator""#),
 ];
 
 /// Their attributes are members of a [`BridgeState`](crate::bridges::BridgeState).

@@ -43,4 +43,5 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     instance::OPERATIONS,
     message_counters::OPERATIONS,
     super::explain::OPERATIONS,
+    super::route::OPERATIONS,
 ];

@@ -159,6 +159,9 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("getQueueNames", |call, (), with| {
         Ok(call.queue_names(with.text(0)).into())
     }),
+    operation("listQueueStates", |call, (), with| {
+        call.list_queue_states(with)
+    }),
     operation("listQueues", |call, (), with| call.list(&QUEUES, with)),
 ];
 

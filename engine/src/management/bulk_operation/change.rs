@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::incident::{DeadReason, Incident};
 use crate::management::operation::Outcome;
 use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
 use crate::notice::Notice;
@@ -123,7 +124,20 @@ impl Change {
             return;
         }
         match subject.apply(router, flow, self.action, self.id().is_some(), turn) {
-            Ok(true) => self.changed += 1,
+            Ok(true) => {
+                self.changed += 1;
+                let is_gone = matches!(
+                    self.action,
+                    Action::Remove | Action::Move { .. } | Action::Retry
+                );
+                let queues = &mut router.cx.state.queues;
+                queues.count_incident(
+                    subject.queue,
+                    Incident::Removed,
+                    is_gone.into(),
+                    turn.now.wall,
+                );
+            }
             Ok(false) => self.kept += 1,
             Err(failure) => self.failure = Some(failure),
         }
@@ -153,7 +167,14 @@ impl Subject {
                 if !self.has_undelivered_target(router, flow, Cause::Dead, turn)? && !is_by_id {
                     return Ok(false);
                 }
-                dead_letter(router, by, queue, message, turn);
+                dead_letter(
+                    router,
+                    by,
+                    (queue, message),
+                    DeadReason::Operator,
+                    None,
+                    turn,
+                );
             }
             Action::Move {
                 to,

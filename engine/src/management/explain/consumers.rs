@@ -1,16 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why the ready messages of a queue reach no consumer.
 
+use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
 
-use super::finding::{Report, counted, duration, excerpt, manage, named, update};
-use super::{EXAMINED_MAX, STUCK_AFTER, Subject, forwarding};
+use super::report::Report;
+use super::wording::{counted, duration, excerpt};
+use super::{STUCK_AFTER, Subject, forwarding, holders};
 use crate::consumer_key::ConsumerKey;
-use crate::queue::Entry;
 use crate::queue::consumer::Consumer;
+use crate::queue::{Entry, Queue};
 
 /// The ready messages that are examined, from the head of the queue.
-const HEAD: usize = 100;
+pub(super) const HEAD: usize = 100;
 
 /// What keeps one message from being delivered.
 enum Obstacle<'a> {
@@ -26,12 +28,11 @@ enum Obstacle<'a> {
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     paused(of, report);
-    forwarding::check_credentials(of, report);
     if forwarding::check_bridges(of, report) {
         return;
     }
-    forwarding::check_remote_consumers(of, report);
-    if of.queue.consumers().is_empty() {
+    if of.queue.consumers().is_empty() && !forwarding::check_remote_consumers(of, report) {
+        holders::check_offline(of, report);
         no_consumer(of, report);
     }
     dispatch_delay(of, report);
@@ -44,7 +45,7 @@ fn paused(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
     if queue.record().paused || queue.pauses().queue {
         let text = "The queue is paused: it accepts messages and delivers none.";
-        report.add("paused", text, named("queue resume", queue.name()));
+        report.add("paused", text, of.shell.named("queue resume", queue.name()));
     }
     if of.address.is_paused() {
         let text = format!(
@@ -52,14 +53,14 @@ fn paused(of: Subject<'_>, report: &mut Report) {
             *queue.address_name()
         );
         let resource = format!("address.{}", *queue.address_name());
-        report.add("paused", text, manage(&resource, "resume", &[]));
+        report.add("paused", text, of.shell.manage(&resource, "resume", &[]));
     }
 }
 
 fn no_consumer(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
     if queue.options().max_consumers == Some(0) {
-        let remedy = named("queue update", queue.name()) + " --max-consumers -1";
+        let remedy = of.shell.named("queue update", queue.name()) + " --max-consumers -1";
         report.add(
             "max-consumers",
             "The queue refuses all consumers: max-consumers is 0.",
@@ -69,17 +70,6 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
     if of.messages == 0 {
         return;
     }
-    let messages = counted(of.messages, "message");
-    let last = match queue.unused_since() {
-        Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
-        None => String::new(),
-    };
-    let text = format!("The queue holds {messages} and has no consumer.{last}");
-    let remedy = format!(
-        "Start the application that consumes from it. If there is none any more, delete the messages with `{}`.",
-        named("queue purge", queue.name())
-    );
-    report.add("no-consumer", text, remedy);
     let mut others = of.siblings().filter(|it| it.routing() != queue.routing());
     if let Some(other) = others.find(|it| !it.consumers().is_empty()) {
         let text = format!(
@@ -95,6 +85,30 @@ fn no_consumer(of: Subject<'_>, report: &mut Report) {
         );
         report.add("wrong-routing-type", text, remedy);
     }
+    let messages = counted(of.messages, "message");
+    let last = match queue.unused_since() {
+        Some(at) => format!(" The last one left {} ago.", duration(of.age(at))),
+        None => String::new(),
+    };
+    let text = format!("The queue holds {messages} and has no consumer.{last}");
+    let mut remedy = "Start the application that consumes from it.".to_owned();
+    if !may_have_consumer(of, report) {
+        let purge = of.shell.named("queue purge", queue.name());
+        remedy += &format!(" If there is none any more, delete the messages with `{purge}`.");
+    }
+    report.add("no-consumer", text, remedy);
+}
+
+/// Whether a queue without consumers may have one elsewhere, so that its messages must not be deleted. In a cluster, a node
+/// that cannot be reached may have one.
+fn may_have_consumer(of: Subject<'_>, report: &Report) -> bool {
+    let causes = ["similar-name", "wrong-routing-type", "session-offline"];
+    let is_consumed_anycast =
+        |it: &Queue| it.routing() == RoutingType::Anycast && !it.consumers().is_empty();
+    causes.iter().any(|it| report.has(it))
+        || !of.queue.has_no_consumers()
+        || !of.router.cluster.members.is_empty()
+        || of.siblings().any(is_consumed_anycast)
 }
 
 fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
@@ -115,23 +129,25 @@ fn dispatch_delay(of: Subject<'_>, report: &mut Report) {
             "The queue has {}. It starts to deliver when it has {needed} (consumers-before-dispatch){until}.",
             counted(present, "consumer")
         );
-        let remedy = update(queue.name(), "consumers-before-dispatch", 0.into());
+        let remedy = of
+            .shell
+            .update(queue.name(), "consumers-before-dispatch", 0.into());
         report.add("consumers-before-dispatch", text, remedy);
-    } else if let Some((key, consumer)) = of.consumers().find(|(_, it)| !it.unsettled.is_empty()) {
+    } else if let Some((key, _, held)) = of.holder(|_| true) {
         let text = format!(
             "Delivery waits until all messages are acknowledged (group-rebalance-pause-dispatch). The consumer on {} holds {}.",
             of.connection(key.0),
-            counted(consumer.unsettled.len(), "message")
+            counted(held, "message")
         );
-        report.add("group-rebalance", text, close(key.0));
+        report.add("group-rebalance", text, of.shell.close(key.0));
     }
 }
 
 /// Reports each kind of obstacle once, for the first message that meets it.
 fn ready_messages(of: Subject<'_>, report: &mut Report) {
-    let mut budget = EXAMINED_MAX;
+    let mut budget = of.examined_max();
     let mut seen = Vec::new();
-    for entry in of.queue.ready_entries().take(HEAD) {
+    for entry in of.queue.ready_entries().take(HEAD.min(budget)) {
         if let Some(obstacle) = of.obstacle(entry, &mut budget)
             && !seen.contains(&std::mem::discriminant(&obstacle))
         {
@@ -142,18 +158,8 @@ fn ready_messages(of: Subject<'_>, report: &mut Report) {
             break;
         }
     }
-    let mut holders = of.consumers().filter(|(_, it)| !it.unsettled.is_empty());
-    if seen.is_empty()
-        && let Some((key, consumer)) = holders.find(|(_, it)| of.is_idle(it))
-    {
-        let text = format!(
-            "The consumer on {} has received {} and has acknowledged nothing for {}. Closing its connection returns them \
-             to the queue.",
-            of.connection(key.0),
-            counted(consumer.unsettled.len(), "message"),
-            duration(of.age(last_progress(consumer)))
-        );
-        report.add("unacknowledged", text, close(key.0));
+    if seen.is_empty() {
+        holders::check_connected(of, report);
     }
 }
 
@@ -166,7 +172,10 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                 of.connection(key.0),
                 of.state(consumer)
             );
-            match (consumer.stopped, consumer.unsettled.is_empty()) {
+            match (
+                consumer.stopped,
+                of.held_by(consumer) == 0 && !consumer.stalled,
+            ) {
                 (true, _) => {
                     let remedy = "Call Connection.start() in the consuming application.";
                     report.add("consumer-stopped", text, remedy);
@@ -175,7 +184,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                     let remedy = "Let the application call receive(), or grant link credit, or add a consumer.";
                     report.add("no-credit", text, remedy);
                 }
-                (false, false) => report.add("no-credit", text, close(key.0)),
+                (false, false) => report.add("no-credit", text, of.shell.close(key.0)),
             }
         }
         Obstacle::Exclusive(key, consumer) => {
@@ -184,7 +193,7 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                 of.connection(key.0),
                 of.state(consumer)
             );
-            report.add("exclusive-pinned", text, close(key.0));
+            report.add("exclusive-pinned", text, of.shell.close(key.0));
         }
         Obstacle::Group(group, key, consumer) => {
             let text = format!(
@@ -195,8 +204,10 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
                 of.state(consumer)
             );
             let remedy = match excerpt(&group) == group {
-                true => manage(&of.resource(), "resetGroup", &[group.into()]),
-                false => manage(&of.resource(), "resetAllGroups", &[]),
+                true => of
+                    .shell
+                    .manage(&of.resource(), "resetGroup", &[group.into()]),
+                false => of.shell.manage(&of.resource(), "resetAllGroups", &[]),
             };
             report.add("group-pinned", text, remedy);
         }
@@ -219,18 +230,10 @@ fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
     );
     let remedy = format!(
         "Correct the selector, or add a consumer without one. `{}` shows the message's properties.",
-        manage(&of.resource(), "browse", &[1.into(), 10.into()])
+        of.shell
+            .manage(&of.resource(), "browse", &[1.into(), 10.into()])
     );
     report.add("selector-mismatch", text, remedy);
-}
-
-/// The command that closes a connection, which returns its messages to their queues.
-pub(super) fn close(client: ConnectionId) -> String {
-    manage(
-        "broker",
-        "closeConnectionWithID",
-        &[client.to_string().into()],
-    )
 }
 
 /// When a consumer last received or acknowledged a message; 0 if never.
@@ -240,7 +243,7 @@ fn last_progress(consumer: &Consumer) -> u64 {
 
 impl<'a> Subject<'a> {
     pub(super) fn consumers(&self) -> impl Iterator<Item = (ConsumerKey, &'a Consumer)> + use<'a> {
-        let consumers = self.queue.consumers().iter().take(EXAMINED_MAX);
+        let consumers = self.queue.consumers().iter().take(self.examined_max());
         consumers.map(|(key, consumer)| (*key, &**consumer))
     }
 
@@ -299,7 +302,10 @@ impl<'a> Subject<'a> {
             return "does not accept the next message".to_owned();
         }
         let idle = duration(self.age(last_progress(consumer).max(consumer.since)));
-        match consumer.unsettled.len() {
+        match self.held_by(consumer) {
+            0 if consumer.stalled => format!(
+                "has had its Receive Maximum filled for {idle} by other subscriptions or unfinished QoS 2 exchanges"
+            ),
             0 => format!("has granted no credit for {idle}"),
             held => format!(
                 "has no credit left and has held {} for {idle} without acknowledging",
@@ -308,7 +314,7 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// A connection with its protocol, user and address.
+    /// A connection with its protocol, user, client id and address.
     pub(super) fn connection(&self, id: ConnectionId) -> String {
         let Some(client) = self.cx.clients.get(id) else {
             return format!("connection {id}");
@@ -316,7 +322,12 @@ impl<'a> Subject<'a> {
         let session = client.sessions.values().next();
         let user = session.map_or("", |it| &it.identity.user);
         let remote = client.facts.remote();
-        let facts = [client.facts.protocol, user, &remote];
+        let facts = [
+            client.facts.protocol,
+            user,
+            client.client_id().unwrap_or_default(),
+            &remote,
+        ];
         let facts = Vec::from_iter(facts.into_iter().filter(|it| !it.is_empty()));
         format!("connection {id} ({})", excerpt(&facts.join(", ")))
     }

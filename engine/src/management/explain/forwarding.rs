@@ -1,13 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why the messages of a queue do not move to another broker: by a bridge, or by redistribution.
 
-use hind_model::address::routing_type::RoutingType;
+use std::ops::Bound::Included;
+
+use hind_model::address::name::split_fqqn;
 use hind_model::settings::{CREDENTIALS_REMEDY, NO_CREDENTIALS};
 
-use super::finding::{Report, counted, excerpt, manage, quoted};
-use super::{EXAMINED_MAX, Subject};
+use super::consumers::HEAD;
+use super::report::Report;
+use super::wording::{counted, duration, excerpt};
+use super::{Scene, Subject};
 use crate::bridge::{Bridge, Control, Target};
-use crate::settings::store_and_forward::is_store_and_forward;
+use crate::cluster::binding::RemoteBinding;
+use crate::cluster::member::Member;
+use crate::cluster::outbound::routing_name;
+use crate::queue::Entry;
+use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 
 /// Returns whether a bridge explains the queue, so that its consumers need no finding of their own.
 pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
@@ -28,7 +36,10 @@ pub(super) fn check_bridges(of: Subject<'_>, report: &mut Report) -> bool {
 }
 
 fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
-    let call = |operation| manage(&format!("bridge.{}", bridge.name), operation, &[]);
+    let call = |operation| {
+        of.shell
+            .manage(&format!("bridge.{}", bridge.name), operation, &[])
+    };
     let (subject, restart, repair) = match &bridge.target {
         Target::Configured(_) => (
             format!("The bridge {}", bridge.name),
@@ -88,58 +99,151 @@ fn held_by(of: Subject<'_>, bridge: &Bridge) -> Option<usize> {
 
 fn gone_for_good(of: Subject<'_>) -> String {
     format!(
-        "Start that node, or restore the connection to it. If it is gone for good, run `hind cluster forget {}`, which routes \
+        "Start that node, or restore the connection to it. If it is gone for good, run `{}`, which routes \
          these messages anew.",
-        quoted(of.queue.name().rsplit('.').next().unwrap_or_default())
+        of.shell.about(
+            "cluster forget",
+            of.queue.name().rsplit('.').next().unwrap_or_default()
+        )
     )
 }
 
 /// Reports a cluster connection that is not used, because consumers and producers on other nodes cannot be known then.
-pub(super) fn check_credentials(of: Subject<'_>, report: &mut Report) {
+pub(super) fn check_credentials(of: Scene<'_>, report: &mut Report) {
     if of.cx.settings.cluster.lacks_credentials() {
         report.add("cluster-credentials", NO_CREDENTIALS, CREDENTIALS_REMEDY);
     }
 }
 
-/// Reports consumers of the queue's namesakes on other nodes, to which its messages do not move.
-pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) {
-    let (queue, cluster) = (of.queue, &*of.router.cluster);
-    if of.messages == 0 || !queue.consumers().is_empty() {
-        return;
+/// Reports the messages for an address that wait on a store-and-forward queue whose bridge does not move them.
+pub(super) fn check_in_transit(of: Scene<'_>, address: &str, report: &mut Report) {
+    let prefix = [&*of.cx.settings.cluster.internal_prefix, INFIX].concat();
+    let queues = of.cx.state.queues.by_name_from(Included(&prefix));
+    let queues = queues
+        .take_while(|it| it.name().starts_with(&prefix))
+        .take(of.examined_max());
+    let mut budget = of.examined_max();
+    for transit in queues.filter_map(|it| of.subject(it)) {
+        let mut found = Report::default();
+        if transit.messages == 0
+            || *transit.address.record.name == *address
+            || !check_bridges(transit, &mut found)
+        {
+            continue;
+        }
+        let examined = budget.min(transit.queue.len());
+        budget -= examined;
+        let entries = transit.queue.entries().take(examined);
+        let waiting = entries.filter(|(_, it)| *split_fqqn(&it.message.address).0 == *address);
+        let waiting = match (waiting.count(), transit.messages > examined as u64) {
+            (0, false) => continue,
+            (0, true) => format!(
+                "Messages for {address} may be among the {} that wait",
+                transit.messages
+            ),
+            (count, false) => format!("{} for {address} wait", counted(count, "message")),
+            (count, true) => format!("At least {} for {address} wait", counted(count, "message")),
+        };
+        for mut finding in found.findings {
+            finding.text = format!("{waiting} on {}. {}", transit.queue.name(), finding.text);
+            report.findings.push(finding);
+        }
     }
-    let routing_name = match queue.routing() {
-        RoutingType::Anycast => queue.address_name(),
-        RoutingType::Multicast => queue.name(),
-    };
+}
+
+/// For a queue without consumers: reports why its messages do not move to the consumers of its namesakes on other nodes.
+/// Returns whether they do move.
+pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bool {
+    let (queue, cluster) = (of.queue, &*of.router.cluster);
     let namesakes = cluster
         .bindings
-        .namesakes(queue.address_name(), routing_name);
+        .namesakes(queue.address_name(), routing_name(queue));
     let bindings = namesakes.into_iter().flat_map(|it| cluster.bindings.of(it));
-    let consumed = bindings
-        .take(EXAMINED_MAX)
-        .filter(|it| !it.consumers.is_empty());
-    let best = consumed.max_by_key(|it| cluster.is_reachable(it));
-    let Some((binding, member)) = best.and_then(|it| Some((it, cluster.member_of(it)?))) else {
-        return;
+    let consumed = Vec::from_iter(bindings.take(HEAD).filter(|it| !it.consumers.is_empty()));
+    let best = consumed.iter().max_by_key(|it| cluster.is_reachable(it));
+    let best = best.filter(|_| of.messages > 0);
+    let Some((binding, member)) = best.and_then(|it| Some((*it, cluster.member_of(it)?))) else {
+        return false;
     };
     let there = format!(
-        "The queue has consumers on or behind node {}",
-        excerpt(&member.node_id)
+        "The queue has consumers on node {}",
+        excerpt(binding.announced.node_id())
     );
+    let before = report.findings.len();
+    check_redistribution(of, (binding, member), &there, report);
+    let is_wanted = |entry: &Entry, by: &RemoteBinding| {
+        let message = &*entry.message;
+        by.filter.as_ref().is_none_or(|it| it.matches(message)) && by.consumers.take(message)
+    };
+    let mut ready = queue
+        .ready_entries()
+        .take(HEAD.min(of.examined_max() / consumed.len()));
+    if let Some(entry) = ready.find(|entry| !consumed.iter().any(|it| is_wanted(entry, it))) {
+        let selectors = binding
+            .consumers
+            .selectors()
+            .chain([binding.announced.filter.clone()]);
+        let selectors = Vec::from_iter(
+            selectors
+                .filter(|it| !it.is_empty())
+                .take(3)
+                .map(|it| excerpt(&it)),
+        );
+        let text = format!(
+            "{there}, but none accepts message {}. Selectors: {}",
+            entry.message.id,
+            selectors.join("; ")
+        );
+        report.add(
+            "selector-mismatch",
+            text,
+            "Correct the selector, or add a consumer without one.",
+        );
+    }
+    report.findings.len() == before
+}
+
+fn check_redistribution(
+    of: Subject<'_>,
+    (binding, member): (&RemoteBinding, &Member),
+    there: &str,
+    report: &mut Report,
+) {
+    let cluster = &*of.router.cluster;
     if !member.takes_redistributed() {
         let text = format!(
             "{there}, but with message-load-balancing {} a message stays on the node that it has reached.",
             member.balancing.word()
         );
-        let remedy = "Set message-load-balancing to ON_DEMAND or OFF_WITH_REDISTRIBUTION, or consume on this node.";
+        let remedy = "Set message-load-balancing to ON_DEMAND or OFF_WITH_REDISTRIBUTION, or consume on the messages' node.";
         report.add("load-balancing", text, remedy);
     } else if of.address.settings.redistribution_delay.is_none() {
         let text = format!("{there}, but redistribution is off: redistribution-delay is -1.");
-        let remedy = "Set redistribution-delay to 0 or more in the address's settings, or consume on this node.";
+        let remedy = "Set redistribution-delay to 0 or more in the address's settings, or consume on the messages' node.";
         report.add("redistribution-off", text, remedy);
     } else if !cluster.is_reachable(binding) {
         let text = format!("{there}, to which the cluster bridge is not connected.");
-        let remedy = format!("hind why -- {}", quoted(&member.queue_name));
-        report.add("bridge-disconnected", text, remedy);
+        report.add(
+            "bridge-disconnected",
+            text,
+            of.shell.why(&member.queue_name),
+        );
+    } else if let Some(end) = cluster.redistribution.delay_end(of.queue.id()) {
+        let left = u64::try_from(end.since(of.now.monotonic).as_millis()).unwrap_or(u64::MAX);
+        let text = format!(
+            "{there}, and its messages move there in {} (redistribution-delay).",
+            duration(left)
+        );
+        let remedy = "Lower redistribution-delay in the address's settings, or consume on the messages' node.";
+        report.add("redistribution-delay", text, remedy);
+    } else if let Some(transit) = of
+        .cx
+        .state
+        .queues
+        .get(member.queue)
+        .and_then(|it| of.subject(it))
+        && !cluster.is_below_window(&of.cx.state, binding.member, 2)
+    {
+        check_bridges(transit, report);
     }
 }

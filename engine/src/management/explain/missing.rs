@@ -3,25 +3,21 @@
 
 use std::sync::Arc;
 
-use super::EXAMINED_MAX;
-use super::finding::{Report, named, quoted};
-use crate::state::State;
+use super::report::Report;
+use super::{EXAMINED_MAX, Scene};
 
 /// Longer names are not compared.
 const NAME_MAX: usize = 255;
 
-pub(super) fn report(state: &State, asked: &str, report: &mut Report) {
-    let why = |name: &str| {
-        let end_of_options = if name.starts_with('-') { "-- " } else { "" };
-        format!("hind why {end_of_options}{}", quoted(name))
-    };
+pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
+    let (state, why) = (&of.cx.state, |name: &str| of.shell.why(name));
     let address = state.addresses.named(asked);
     let bound = address.and_then(|it| state.queues.get(*it.queues.first()?));
     let nearest = || nearest(asked, state.queues.names_around(asked, EXAMINED_MAX / 2));
     let create = |routing: &str| {
         format!(
             "{} --{routing} --durable --auto-create-address --silent",
-            named("queue create", asked)
+            of.shell.named("queue create", asked)
         )
     };
     let (detail, remedy) = match (address, bound) {

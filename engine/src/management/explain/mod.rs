@@ -1,70 +1,217 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `explainQueue`: why a queue's messages are not consumed, or why producers cannot add any. See `docs/guides/why.md`.
+//! `explainQueue` and `explainBroker`: why messages do not reach their consumers. See `docs/guides/why.md`.
 //!
-//! It runs in one turn. Each check examines a bounded number of messages, consumers and transactions.
+//! One queue is explained in one turn: each check examines a bounded number of messages, consumers and transactions. A
+//! [`survey`] of all queues takes several, and an [`inquiry`] adds the answers of the other nodes.
 
+mod cause;
 mod consumers;
-mod finding;
 mod forwarding;
+mod history;
+mod holders;
+mod inquiry;
 mod missing;
-mod permissions;
+pub(super) mod permissions;
 mod producers;
+mod report;
+pub(super) mod similar;
+mod survey;
 mod waiting;
+pub(super) mod wording;
+
+use std::ops::Deref;
+use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
 
 use super::facts::Backup;
 use super::handler::{Handler, operation};
-use super::operation::{Arguments, Call, Outcome};
+use super::operation::{Arguments, Call, Look};
 use super::query::Availability;
 use crate::address::registry::Address;
-use crate::bridge::Bridges;
-use crate::context::Context;
-use crate::flow_control::FlowControl;
+use crate::cluster::binding::RemoteBinding;
 use crate::queue::Queue;
-use crate::routing::Router;
-use crate::transaction::Transactions;
-use finding::{Report, quoted};
+use cause::Class;
+use inquiry::Question;
+use report::Report;
+use wording::{Shell, quoted};
+
+pub(super) use inquiry::{Inquiry, Questions};
 
 /// The name of the operation.
 pub(super) const NAME: &str = "explainQueue";
 
-pub(super) const OPERATIONS: &[Handler<()>] = &[operation(NAME, explain)];
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    // The queue may be named by its FQQN.
+    operation(NAME, |call, (), with| {
+        let user = with.text(1).filter(|it| !it.is_empty()).map(Arc::from);
+        Ok(call.inquire(Question::Queue(with.name(0)?, user)))
+    }),
+    operation("explainBroker", |call, (), _| {
+        Ok(call.inquire(Question::Broker))
+    }),
+];
 
 /// The most consumers, connections, queues or operations that one check examines.
-const EXAMINED_MAX: usize = 10_000;
+pub(super) const EXAMINED_MAX: usize = 10_000;
+/// The same for a quick look, which every queue of a list gets.
+const EXAMINED_QUICKLY: usize = 64;
+/// The units of work of a quick look.
+pub(super) const QUICK_UNITS: u64 = 24;
 /// A consumer or transaction counts as stuck after this many ms without progress. A busy consumer is usually out of credit.
 const STUCK_AFTER: u64 = 2_000;
-/// For how many ms a denied permission or an unrouted message is reported.
-const RECENT: u64 = 5 * 60_000;
 
-/// The queue in question, and the state that the checks read.
+/// The broker's state as the checks read it.
+#[derive(Clone, Copy)]
+pub(super) struct Scene<'a> {
+    look: Look<'a, ()>,
+    shell: Shell<'a>,
+    /// The time, in ms since 1970.
+    wall: u64,
+    /// The checks examine little, and search nothing beyond the queue.
+    is_quick: bool,
+}
+
+/// The queue in question.
 #[derive(Clone, Copy)]
 struct Subject<'a> {
-    cx: &'a Context,
-    router: &'a Router<'a>,
-    flow: &'a FlowControl,
-    transactions: &'a Transactions,
-    bridges: &'a Bridges,
+    scene: Scene<'a>,
     queue: &'a Queue,
     address: &'a Address,
     /// The queue's messages, including paged ones.
     messages: u64,
-    /// The time, in ms since 1970.
-    wall: u64,
 }
 
-impl Subject<'_> {
+impl<'a> Deref for Scene<'a> {
+    type Target = Look<'a, ()>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.look
+    }
+}
+
+impl<'a> Deref for Subject<'a> {
+    type Target = Scene<'a>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.scene
+    }
+}
+
+impl<'a> Scene<'a> {
+    pub(super) fn new(look: Look<'a, ()>) -> Self {
+        Self {
+            look,
+            shell: Shell::default(),
+            wall: look.now.wall,
+            is_quick: false,
+        }
+    }
+
+    fn quick(self) -> Self {
+        let is_quick = true;
+        Self { is_quick, ..self }
+    }
+
+    fn examined_max(&self) -> usize {
+        match self.is_quick {
+            true => EXAMINED_QUICKLY,
+            false => EXAMINED_MAX,
+        }
+    }
+
     /// The milliseconds since a time.
     fn age(&self, at: u64) -> u64 {
         self.wall.saturating_sub(at)
     }
 
+    fn subject(self, queue: &'a Queue) -> Option<Subject<'a>> {
+        Some(Subject {
+            scene: self,
+            queue,
+            address: self.cx.state.addresses.get(queue.address_id())?,
+            messages: self.cx.state.message_count(queue.id()),
+        })
+    }
+
+    fn queues_of(&self, address: &'a Address) -> impl Iterator<Item = &'a Queue> + use<'a> {
+        let (ids, queues) = (address.queues.iter(), &self.cx.state.queues);
+        let ids = ids.take(self.examined_max());
+        ids.filter_map(move |id| queues.get(*id))
+    }
+
+    /// The queues of this name on other nodes.
+    fn remote_queues(&self, name: &'a str) -> impl Iterator<Item = &'a RemoteBinding> + use<'a> {
+        let bindings = self.router.cluster.bindings.named_with(name);
+        let bindings = bindings.take(EXAMINED_MAX);
+        bindings.filter(move |it| it.announced.queue_name() == name)
+    }
+
+    /// What this node knows about the queue or address of this name.
+    fn explain(self, asked: &'a str, user: Option<&str>) -> Report {
+        let (state, (address, part)) = (&self.cx.state, split_fqqn(asked));
+        let queue = state.queues.named(asked);
+        let queue = queue.or_else(|| state.queues.named(part?));
+        let mut report = Report::about(asked);
+        if let Some(of) = queue.and_then(|it| self.subject(it)) {
+            report.counts = Some((of.messages, of.queue.consumers().len()));
+            of.check(&mut report);
+            self.check_address(of.address, &mut report);
+            producers::check_disk(self, Some(of.address), &mut report);
+            permissions::check(of, user, &mut report);
+            forwarding::check_credentials(self, &mut report);
+            forwarding::check_in_transit(self, &of.address.record.name, &mut report);
+        } else {
+            let remote = Vec::from_iter(self.remote_queues(part.unwrap_or(asked)));
+            let address = remote.first().map_or(address, |it| &it.announced.address);
+            if remote.is_empty() {
+                missing::report(self, asked, &mut report);
+            }
+            forwarding::check_in_transit(self, address, &mut report);
+            if remote.iter().any(|it| !it.consumers.is_empty()) {
+                similar::check_messages(self, address, false, &mut report);
+            }
+            if let Some(address) = state.addresses.named(address) {
+                self.check_address(address, &mut report);
+            }
+            permissions::check_missing(self, asked, user, &mut report);
+        }
+        producers::check_replica(self.management.backup, &mut report);
+        report
+    }
+
+    /// What keeps messages from all queues of an address.
+    fn check_address(self, address: &'a Address, report: &mut Report) {
+        producers::check_address(self, address, report);
+        history::check_address(self, address, report);
+    }
+
+    /// An upper bound of the work of one explanation, so that a turn runs few.
+    fn units(&self, queue: Option<&Queue>) -> u64 {
+        let (cx, remote) = (self.cx, self.router.cluster.members.values());
+        let names = cx.state.queues.count() + cx.state.addresses.len();
+        let names = names + remote.map(|it| it.bindings).sum::<usize>();
+        let examined = cx.client_count() + names + queue.map_or(0, Queue::len);
+        let consumers = queue.map_or(0, |it| it.consumers().len());
+        (examined.min(EXAMINED_MAX) + consumers.min(EXAMINED_MAX)) as u64
+    }
+}
+
+impl<'a> Subject<'a> {
+    /// What concerns this queue alone.
+    fn check(self, report: &mut Report) {
+        similar::check(self, report);
+        consumers::check(self, report);
+        waiting::check(self, report);
+        holders::check_absent(self, report);
+        producers::check(self, report);
+        history::check(self, report);
+    }
+
     /// The queues of the address, including this one.
-    fn siblings(&self) -> impl Iterator<Item = &Queue> {
-        let ids = self.address.queues.iter().take(EXAMINED_MAX);
-        ids.filter_map(|id| self.cx.state.queues.get(*id))
+    fn siblings(&self) -> impl Iterator<Item = &'a Queue> + use<'a> {
+        self.queues_of(self.address)
     }
 
     /// The queue as a management resource.
@@ -73,49 +220,41 @@ impl Subject<'_> {
     }
 }
 
-/// `explainQueue(queue, user)`. The queue may be named by its FQQN.
-fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
-    let asked = with.name(0)?;
-    let user = with.text(1).filter(|user| !user.is_empty());
-    let cx = &*call.router.cx;
-    let named = |name| cx.state.queues.named(name);
-    let queue = named(&asked).or_else(|| named(split_fqqn(&asked).1?));
-    let address = queue.and_then(|queue| cx.state.addresses.get(queue.address_id()));
-    let mut report = Report::new(&asked);
-    if let Some((queue, address)) = queue.zip(address) {
-        let subject = Subject {
-            cx,
-            router: &call.router,
-            flow: call.flow,
-            transactions: call.transactions,
-            bridges: call.bridges,
-            queue,
-            address,
-            messages: cx.state.message_count(queue.id()),
-            wall: call.turn.now.wall,
-        };
-        report.counts = Some((subject.messages, queue.consumers().len()));
-        consumers::check(subject, &mut report);
-        waiting::check(subject, &mut report);
-        producers::check(subject, &mut report);
-        permissions::check(subject, user, &mut report);
-    } else {
-        missing::report(&cx.state, &asked, &mut report);
-        permissions::check_missing(cx, &asked, user, call.turn.now.wall, &mut report);
+/// A queue's state in one word: `blocked`, `stuck`, `paging`, `flowing` or `idle`.
+pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
+    let Some(of) = Scene::new(look.on(&())).quick().subject(look.at) else {
+        return "idle";
+    };
+    let mut report = Report::default();
+    producers::check(of, &mut report);
+    producers::check_address(of.scene, of.address, &mut report);
+    producers::check_disk(of.scene, Some(of.address), &mut report);
+    producers::check_replica(of.management.backup, &mut report);
+    if report.has_class(Class::Broker) || report.has_class(Class::Blocked) {
+        return "blocked";
     }
-    producers::check_replica(call.management.backup, &mut report);
-    // An upper bound, so that a turn runs few explanations.
-    let queues = cx.state.queues.count();
-    let examined = (cx.client_count() + queues + queue.map_or(0, Queue::len)).min(EXAMINED_MAX);
-    let consumers = queue.map_or(0, |it| it.consumers().len()).min(EXAMINED_MAX);
-    call.router.cx.state.work.spend_each(examined + consumers);
-    Ok(report.to_json().to_string().into())
+    if of.messages > 0 {
+        consumers::check(of, &mut report);
+        waiting::check(of, &mut report);
+    }
+    let is_abandoned = report.has("no-consumer") && !report.has("session-offline");
+    let rates = of.management.rates.of(of.queue).unwrap_or_default();
+    if report.has_class(Class::Stuck) || is_abandoned && !of.holds_by_design() {
+        "stuck"
+    } else if of.address.paging.active && of.messages > 0 {
+        "paging"
+    } else if rates.iter().any(|it| *it > 0.0) || of.is_flowing() {
+        "flowing"
+    } else {
+        "idle"
+    }
 }
 
 impl Call<'_, '_> {
     /// The result of `explainQueue` on a broker that does not serve.
     pub(super) fn explain_inactive(&self, parameters: &[Json], state: &Availability) -> Json {
-        let mut report = Report::new(Arguments(parameters).text(0).unwrap_or_default());
+        let asked = Arguments(parameters).text(0).unwrap_or_default();
+        let mut report = Report::about(asked);
         let topology = self.management.topology().filter(|it| !it.is_here);
         let role = match self.management.backup {
             Backup::Spare => "a spare backup",
@@ -133,7 +272,7 @@ impl Call<'_, '_> {
                 format!(
                     "hind why --url {} -- {}",
                     quoted(&format!("tcp://{active}")),
-                    quoted(&report.queue)
+                    quoted(asked)
                 ),
             ),
             (_, None) => report.add(

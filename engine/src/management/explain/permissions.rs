@@ -9,9 +9,11 @@ use hind_model::address::name::{QUALIFIER, split_fqqn};
 use hind_model::security::permissions::Permission;
 use hind_model::security::user::Identity;
 
-use super::finding::{Report, duration, excerpt};
-use super::{EXAMINED_MAX, RECENT, Subject};
+use super::report::Report;
+use super::wording::{duration, excerpt};
+use super::{EXAMINED_MAX, Scene, Subject};
 use crate::context::Context;
+use crate::incident::RECENT;
 use crate::session::{Session, permissions_on};
 use crate::settings::ClusteredSettings;
 
@@ -60,18 +62,17 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
 }
 
 /// For a queue that does not exist: a client may have been denied its creation.
-pub(super) fn check_missing(
-    cx: &Context,
-    queue: &str,
-    user: Option<&str>,
-    wall: u64,
-    report: &mut Report,
-) {
+pub(super) fn check_missing(of: Scene<'_>, queue: &str, user: Option<&str>, report: &mut Report) {
     let concerns = |name: &str| {
         let (address, part) = split_fqqn(name);
         part.unwrap_or(address) == queue
     };
-    recent(cx, concerns, user, wall, report);
+    recent(of.cx, concerns, user, of.wall, report);
+}
+
+/// The latest denials, on any address.
+pub(super) fn check_recent(of: Scene<'_>, report: &mut Report) {
+    recent(of.cx, |_| true, None, of.wall, report);
 }
 
 /// Reports the recent denials that would happen again, and returns their permissions.
@@ -107,7 +108,7 @@ fn recent(
     permissions
 }
 
-fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
+pub(in crate::management) fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
     let sessions = cx
         .clients
         .values()
@@ -118,7 +119,7 @@ fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
     known.find(|it| *it.user == *user)
 }
 
-fn allows(
+pub(in crate::management) fn allows(
     settings: &ClusteredSettings,
     identity: &Identity,
     permission: Permission,
@@ -129,7 +130,11 @@ fn allows(
 }
 
 /// The roles that have a permission, separated by commas.
-fn roles(settings: &ClusteredSettings, permission: Permission, name: &str) -> String {
+pub(in crate::management) fn roles(
+    settings: &ClusteredSettings,
+    permission: Permission,
+    name: &str,
+) -> String {
     let roles = permissions_on(settings, name).map(|it| it.roles(permission));
     let roles = Vec::from_iter(roles.into_iter().flatten().map(String::as_str));
     excerpt(&roles.join(", "))

@@ -3,18 +3,25 @@
 
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
 
-use super::finding::{Report, counted, excerpt, manage, named, update};
-use super::{RECENT, Subject};
+use super::report::Report;
+use super::wording::{counted, excerpt};
+use super::{Scene, Subject};
 use crate::address::full_policy::{Admission, reached};
+use crate::address::registry::Address;
+use crate::incident::RECENT;
 use crate::management::facts::Backup;
 use crate::notice::DiskLimit;
 use crate::paging::admission::admission_of;
+use crate::queue::Queue;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     closed(of, report);
-    address_full(of, report);
-    disk_full(of, report);
-    unrouted(of, report);
+    wrong_routing_type(of, report);
+}
+
+pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
+    address_closed(of, address, report);
+    address_full(of, address, report);
 }
 
 /// `min-in-sync` 2 without a replica. It also holds up the creation of a missing queue.
@@ -39,20 +46,31 @@ pub(super) fn check_replica(backup: Backup, report: &mut Report) {
 
 /// The settings that keep all messages out of the queue.
 fn closed(of: Subject<'_>, report: &mut Report) {
-    let (queue, address) = (of.queue, of.queue.address_name());
+    let queue = of.queue;
     if !queue.options().enabled {
         let text = "The queue is disabled: no new message is routed to it.";
-        report.add("disabled", text, manage(&of.resource(), "enable", &[]));
+        report.add(
+            "disabled",
+            text,
+            of.shell.manage(&of.resource(), "enable", &[]),
+        );
     }
     if queue.options().purge_on_no_consumers && queue.has_no_consumers() {
         let text =
             "The queue has no consumer, and so discards new messages (purge-on-no-consumers).";
-        let remedy = named("queue update", queue.name()) + " --preserve-on-no-consumers";
+        let remedy = of.shell.named("queue update", queue.name()) + " --preserve-on-no-consumers";
         report.add("purge-on-no-consumers", text, remedy);
     }
-    if of.address.shut {
+}
+
+/// The settings that keep all messages from the queues of an address.
+fn address_closed(of: Scene<'_>, address: &Address, report: &mut Report) {
+    let (is_shut, address) = (address.shut, &address.record.name);
+    if is_shut {
         let text = format!("An operator has blocked the producers of the address {address}.");
-        let remedy = manage(&format!("address.{address}"), "unblock", &[]);
+        let remedy = of
+            .shell
+            .manage(&format!("address.{address}"), "unblock", &[]);
         report.add("address-blocked", text, remedy);
     }
     let diverts = of.router.own.diverts.of(address);
@@ -64,21 +82,23 @@ fn closed(of: Subject<'_>, report: &mut Report) {
             divert.name,
             excerpt(&divert.forwarding.join(", "))
         );
-        let remedy = manage("broker", "destroyDivert", &[(&divert.name).into()]);
+        let remedy = of
+            .shell
+            .manage("broker", "destroyDivert", &[(&divert.name).into()]);
         let remedy =
             format!("Consume from there, or remove the divert from broker.xml or with `{remedy}`.");
         report.add("diverted", text, remedy);
     }
 }
 
-fn address_full(of: Subject<'_>, report: &mut Report) {
-    let effect = match admission_of(of.cx, of.router.pages, of.address) {
+fn address_full<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
+    let effect = match admission_of(of.cx, of.router.pages, address) {
         Admission::Accept => return,
         Admission::Block => "Its producers are blocked",
         Admission::Drop => "New messages are dropped",
         Admission::Refuse => "New messages are refused",
     };
-    let fill = of.cx.fill(of.address.record.id);
+    let fill = of.cx.fill(address.record.id);
     let limits = [
         ("max-size-bytes", fill.bytes_max, fill.bytes),
         ("max-size-messages", fill.messages_max, fill.messages),
@@ -92,32 +112,30 @@ fn address_full(of: Subject<'_>, report: &mut Report) {
     let limit = limits
         .into_iter()
         .find(|(_, max, used)| reached(*max, *used));
-    let is_paging = of.address.settings.address_full_policy == AddressFullPolicy::Page;
+    let is_paging = address.settings.address_full_policy == AddressFullPolicy::Page;
     let (setting, usage) = match limit.filter(|_| !is_paging) {
         Some((setting, max, used)) => (setting, format!(" ({used} of {})", max.unwrap_or(0))),
         None => ("page-limit-bytes or page-limit-messages", String::new()),
     };
-    let address = of.queue.address_name();
-    let text = format!("The address {address} is full: {setting} is reached{usage}. {effect}.");
-    let longest = of
-        .siblings()
-        .max_by_key(|it| of.cx.state.message_count(it.id()));
-    let longest = longest.unwrap_or(of.queue);
-    let remedy = match setting.starts_with("global") {
-        true => format!(
+    let name = &address.record.name;
+    let text = format!("The address {name} is full: {setting} is reached{usage}. {effect}.");
+    let count = |it: &Queue| of.cx.state.message_count(it.id());
+    let longest = of.queues_of(address).max_by_key(|it| count(it));
+    let remedy = match longest.filter(|_| !setting.starts_with("global")) {
+        None => format!(
             "Raise {setting} in broker.xml, or consume from the queues that `hind queue stat` shows to be long."
         ),
-        false => format!(
-            "Raise {setting} in broker.xml, or consume from the queue {} ({}), or empty it with `{}`.",
-            longest.name(),
-            counted(of.cx.state.message_count(longest.id()), "message"),
-            named("queue purge", longest.name())
+        Some(longest) => format!(
+            "Raise {setting} in broker.xml, or find out with `{}` why that queue holds {}.",
+            of.shell.why(longest.name()),
+            counted(count(longest), "message")
         ),
     };
     report.add("address-full", text, remedy);
 }
 
-fn disk_full(of: Subject<'_>, report: &mut Report) {
+/// Without an address, the policy is not named.
+pub(super) fn check_disk(of: Scene<'_>, address: Option<&Address>, report: &mut Report) {
     let Some(limit) = of.flow.reached_disk_limit() else {
         return;
     };
@@ -132,8 +150,13 @@ fn disk_full(of: Subject<'_>, report: &mut Report) {
         ),
         DiskLimit::Reserve => ("only the broker's reserve is left", ""),
     };
-    let effect = match of.address.settings.disk_full_policy {
-        None | Some(DiskFullPolicy::Block) => "Producers are blocked",
+    let effect = match address.map(|it| {
+        it.settings
+            .disk_full_policy
+            .unwrap_or(DiskFullPolicy::Block)
+    }) {
+        None => "Producers are blocked, unless disk-full-policy drops or refuses their messages",
+        Some(DiskFullPolicy::Block) => "Producers are blocked",
         Some(DiskFullPolicy::Drop) => "New messages are dropped",
         Some(DiskFullPolicy::Fail) => "New messages are refused",
     };
@@ -142,8 +165,8 @@ fn disk_full(of: Subject<'_>, report: &mut Report) {
     report.add("disk-full", text, remedy);
 }
 
-/// Messages that were lately sent to the address and reached no queue.
-fn unrouted(of: Subject<'_>, report: &mut Report) {
+/// Messages that were lately sent to the address and reached no queue, because of their routing type.
+fn wrong_routing_type(of: Subject<'_>, report: &mut Report) {
     let queue = of.queue;
     let last = of
         .address
@@ -160,24 +183,11 @@ fn unrouted(of: Subject<'_>, report: &mut Report) {
             true => format!(
                 "Let the producer send {} messages, or change the queue with `{} --{}`.",
                 queue.routing(),
-                named("queue update", queue.name()),
+                of.shell.named("queue update", queue.name()),
                 other.word().to_ascii_lowercase()
             ),
             false => format!("Let the producer send {} messages.", queue.routing()),
         };
         report.add("wrong-routing-type", text, remedy);
-    } else if queue.has_broken_filter()
-        || last.is_some() && queue.filter().is_some() && queue.counters().added == 0
-    {
-        let text = format!(
-            "No message for {} has matched the queue's filter: {}",
-            *queue.address_name(),
-            excerpt(&queue.record().filter)
-        );
-        let remedy = format!(
-            "Correct the producer's properties or the filter. `{}` removes the filter.",
-            update(queue.name(), "filter-string", "".into())
-        );
-        report.add("filter-mismatch", text, remedy);
     }
 }

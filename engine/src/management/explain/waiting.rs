@@ -6,9 +6,9 @@ use hind_model::id::Xid;
 use hind_model::json::Json;
 use hind_model::message::Message;
 
-use super::consumers::close;
-use super::finding::{Report, counted, duration, manage};
-use super::{EXAMINED_MAX, STUCK_AFTER, Subject};
+use super::report::Report;
+use super::wording::{counted, duration};
+use super::{EXAMINED_MAX, STUCK_AFTER, Scene, Subject};
 use crate::management::broker::xid_name;
 use crate::session::transaction::{Operation, Transaction};
 
@@ -17,6 +17,9 @@ const OPERATIONS_MAX: usize = 1_000;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     timed(of, report);
+    if of.is_quick {
+        return suspect_transaction(of, report);
+    }
     prepared(of, report);
     // A queue that is being consumed has open transactions all the time.
     if !of.is_flowing() {
@@ -24,9 +27,37 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     }
 }
 
+/// Stands in for the search of all transactions: messages are in delivery, and no consumer holds one.
+fn suspect_transaction(of: Subject<'_>, report: &mut Report) {
+    let is_delivering =
+        of.queue.delivering().all.messages > 0 && of.queue.consumers().len() <= of.examined_max();
+    if is_delivering && !of.is_flowing() && of.holder(|_| true).is_none() {
+        let text = "Messages were acknowledged in a transaction that has not been committed.";
+        report.add("open-transaction", text, of.shell.why(of.queue.name()));
+    }
+}
+
+/// Reports the oldest prepared branch, whichever queues it concerns, if its transaction manager seems to be gone.
+pub(super) fn check_forgotten_branch(of: Scene<'_>, report: &mut Report) {
+    const FORGOTTEN_AFTER: u64 = 60_000;
+    let oldest = of.cx.state.prepared().of_clients().next();
+    if let Some((record, _)) = oldest.filter(|(it, _)| of.age(it.at) >= FORGOTTEN_AFTER)
+        && !report.has("prepared-transaction")
+    {
+        let age = duration(of.age(record.at));
+        let text = format!(
+            "An XA transaction has been prepared for {age}. Its messages wait for its outcome."
+        );
+        report.add("prepared-transaction", text, resolve(of, &record.xid));
+    }
+}
+
 fn timed(of: Subject<'_>, report: &mut Report) {
-    let scheduled = || of.queue.scheduled_entries().take(EXAMINED_MAX);
-    let deliver = || manage(&of.resource(), "deliverScheduledMessages", &["".into()]);
+    let scheduled = || of.queue.scheduled_entries().take(of.examined_max());
+    let deliver = || {
+        of.shell
+            .manage(&of.resource(), "deliverScheduledMessages", &["".into()])
+    };
     let due_in = |at: u64| duration(at.saturating_sub(of.wall));
     let total = counted(of.queue.waiting().all.messages, "message");
     let fresh = scheduled().find(|it| it.attempts == 0);
@@ -58,7 +89,7 @@ fn timed(of: Subject<'_>, report: &mut Report) {
 fn prepared(of: Subject<'_>, report: &mut Report) {
     let branches = of.cx.state.prepared();
     let mut budget = EXAMINED_MAX;
-    for (record, _) in branches.of_clients().take(EXAMINED_MAX) {
+    for (record, _) in branches.of_clients().take(of.examined_max()) {
         // A transaction manager commits a branch at once.
         if of.age(record.at) < STUCK_AFTER || budget == 0 {
             return;
@@ -77,23 +108,24 @@ fn prepared(of: Subject<'_>, report: &mut Report) {
                 "Messages were {what} in an XA transaction that has been prepared for {}, and wait for its outcome.",
                 duration(of.age(record.at))
             );
-            return report.add("prepared-transaction", text, resolve(&record.xid));
+            return report.add("prepared-transaction", text, resolve(of.scene, &record.xid));
         }
     }
 }
 
-fn resolve(xid: &Xid) -> String {
+fn resolve(of: Scene<'_>, xid: &Xid) -> String {
     let xid = [Json::from(xid_name(xid))];
     format!(
         "Let its transaction manager recover. If that is gone for good, decide with `{}` or `{}`.",
-        manage("broker", "commitPreparedTransaction", &xid),
-        manage("broker", "rollbackPreparedTransaction", &xid)
+        of.shell.manage("broker", "commitPreparedTransaction", &xid),
+        of.shell
+            .manage("broker", "rollbackPreparedTransaction", &xid)
     )
 }
 
 /// Reports one open transaction that concerns the queue.
 fn open(of: Subject<'_>, report: &mut Report) {
-    let clients = of.cx.clients.iter().take(EXAMINED_MAX);
+    let clients = of.cx.clients.iter().take(of.examined_max());
     let local = clients.flat_map(|(id, it)| it.transactions.values().map(move |it| (Some(id), it)));
     let branches = of.transactions.open_branches().map(|it| (None, it));
     let mut budget = EXAMINED_MAX;
@@ -108,7 +140,7 @@ fn open(of: Subject<'_>, report: &mut Report) {
         let (place, remedy) = match client {
             Some(id) => (
                 format!("a transaction on {}", of.connection(id)),
-                format!("Let the application commit, or roll the transaction back with `{}`.", close(id)),
+                format!("Let the application commit, or roll the transaction back with `{}`.", of.shell.close(id)),
             ),
             None => (
                 "an XA transaction".to_owned(),

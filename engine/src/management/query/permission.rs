@@ -10,7 +10,6 @@ use hind_model::settings::MessageRbac;
 
 use super::Availability;
 use crate::context::Context;
-use crate::management::explain;
 use crate::session::Session;
 
 /// The units of work of one check, which builds an address and matches it against the security settings.
@@ -27,8 +26,8 @@ pub(super) struct Permissions {
 
 /// Whether the `view` permission is enough for a method.
 pub(in crate::management) fn is_view(rbac: &MessageRbac, method: &str) -> bool {
-    // No pattern that was written for Artemis names `explainQueue`.
-    method == explain::NAME || rbac.view.iter().any(|begin| method.starts_with(&**begin))
+    // No pattern that was written for Artemis names the explanations.
+    method.starts_with("explain") || rbac.view.iter().any(|begin| method.starts_with(&**begin))
 }
 
 impl Permissions {

@@ -7,8 +7,10 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{ConnectionId, ConsumerId, SessionId};
+use hind_model::command::Settling;
+use hind_model::id::{ConnectionId, ConsumerId, MessageId, QueueId, SessionId};
 use hind_model::json::Json;
+use hind_model::ordered::OrderedMap;
 use hind_model::time::date;
 
 use super::Shown::{Plain, Text};
@@ -359,27 +361,57 @@ pub(in crate::management) fn consumer_rows(
 ) -> impl Iterator<Item = ConsumerRow> {
     session_rows(cx, of).flat_map(move |session| {
         let session = Arc::new(session);
+        let packets = packets_by_queue(cx, session.connection.id);
         let consumers = cx.consumers_of(session.connection.id, session.id);
-        consumers.map(move |(id, queue, consumer)| ConsumerRow {
-            session: session.clone(),
-            id,
-            queue: queue.name().clone(),
-            address: queue.address_name().clone(),
-            routing: queue.routing(),
-            filter: consumer
-                .selector
-                .as_ref()
-                .map_or_else(String::new, |selector| selector.text().to_owned()),
-            since: consumer.since,
-            in_transit: consumer.unsettled.len(),
-            in_transit_bytes: (consumer.unsettled.iter())
-                .filter_map(|id| Some(queue.entry(id)?.message.whole_size()))
-                .sum(),
-            delivered: consumer.delivered.messages,
-            delivered_bytes: consumer.delivered.bytes,
-            acknowledged: consumer.acknowledged,
-            last_delivered: consumer.last_delivered,
-            last_acknowledged: consumer.last_acknowledged,
+        consumers.map(move |(id, queue, consumer)| {
+            let by_packet = packets.get(&queue.id()).into_iter().flatten().copied();
+            let held = consumer.unsettled.iter().chain(by_packet);
+            let sizes = held.map(|id| queue.entry(id).map_or(0, |it| it.message.whole_size()));
+            let (in_transit, in_transit_bytes) =
+                sizes.fold((0, 0), |(count, sum), size| (count + 1, sum + size));
+            ConsumerRow {
+                session: session.clone(),
+                id,
+                queue: queue.name().clone(),
+                address: queue.address_name().clone(),
+                routing: queue.routing(),
+                filter: consumer
+                    .selector
+                    .as_ref()
+                    .map_or_else(String::new, |selector| selector.text().to_owned()),
+                since: consumer.since,
+                in_transit,
+                in_transit_bytes,
+                delivered: consumer.delivered.messages,
+                delivered_bytes: consumer.delivered.bytes,
+                acknowledged: match consumer.settling {
+                    Settling::ByDelivery => consumer.acknowledged,
+                    _ => consumer
+                        .delivered
+                        .messages
+                        .saturating_sub(in_transit as u64),
+                },
+                last_delivered: consumer.last_delivered,
+                last_acknowledged: consumer.last_acknowledged,
+            }
         })
     })
+}
+
+/// The messages that an MQTT connection has not acknowledged. Its session holds them, and not its consumers.
+fn packets_by_queue(cx: &Context, of: ConnectionId) -> OrderedMap<QueueId, Vec<MessageId>> {
+    let session = cx
+        .client_session_of(of)
+        .and_then(|id| cx.state.client_sessions.get(id));
+    let mut packets = OrderedMap::<_, Vec<_>>::new();
+    for flight in session
+        .into_iter()
+        .flat_map(|it| it.packets.unacknowledged())
+    {
+        packets
+            .entry(flight.queue)
+            .or_default()
+            .push(flight.message);
+    }
+    packets
 }

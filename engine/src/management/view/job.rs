@@ -60,6 +60,8 @@ pub(super) struct Listing<T: Row> {
     count: usize,
     /// The first `end` of them in the sort order; among equals, in the order in which they were visited.
     kept: OrderedMap<(Rank, usize), T::Handle>,
+    /// The units of work for one row, if its columns are costly.
+    pub row_units: u64,
     /// The rows of the page so far, separated by commas.
     text: String,
 }
@@ -88,6 +90,7 @@ impl<T: Row> Listing<T> {
             cursor: Some(T::Cursor::default()),
             count: 0,
             kept: OrderedMap::new(),
+            row_units: 0,
             text: String::new(),
         }
     }
@@ -99,6 +102,7 @@ impl<T: Row> Listing<T> {
         let key = match (self.query.sort.value)(row) {
             Json::Flag(flag) => SortKey::Flag(flag),
             Json::Number(number) => SortKey::Number(number),
+            Json::Fraction(number) => SortKey::Number((number * 1_000.0) as i64),
             Json::Text(text) => SortKey::Text(text),
             _ => SortKey::Unordered,
         };
@@ -121,7 +125,7 @@ impl<T: Row> ListJob for Listing<T> {
             units += 1;
             if let Some(mut cursor) = self.cursor.take() {
                 let has_more = T::visit_next(look.cx, &mut cursor, &mut |row| {
-                    units += SELECTING + row.extra_units(look.cx);
+                    units += SELECTING + self.row_units + row.extra_units(look.cx);
                     self.select(look.on(row));
                 });
                 self.cursor = has_more.then_some(cursor);
@@ -134,7 +138,7 @@ impl<T: Row> ListJob for Listing<T> {
             if self.skipped > 0 {
                 self.skipped -= 1;
             } else if let Some(row) = T::find(look.cx, &handle) {
-                units += self.list.columns.len() as u64 + row.extra_units(look.cx);
+                units += self.list.columns.len() as u64 + self.row_units + row.extra_units(look.cx);
                 let comma = if self.text.is_empty() { "" } else { "," };
                 let row = self.list.row(look.on(row));
                 write!(self.text, "{comma}{row}").expect("a string accepts any text");

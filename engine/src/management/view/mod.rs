@@ -1,18 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The filtered, sorted and paginated lists that consoles and `artemis queue stat` show.
 //!
-//! The options are a JSON object: `field`, `operation` and `value` of a filter, `sortField` and `sortOrder`. The result is the
+//! The options are a JSON object: `field`, `operation` and `value` of a filter, `sortField` and `sortOrder`, and
+//! Hind's `ignoreCase`. The result is the
 //! text `{"data":[…],"count":N}`, where N counts the rows that match the filter.
 
 mod addresses;
 pub(crate) mod clients;
 mod job;
 mod mqtt_sessions;
+mod queue_states;
 mod queues;
+
+use std::str::FromStr;
 
 use hind_model::json::Json;
 
 use super::operation::{Arguments, Call, Look, Outcome};
+use super::pending_reply::Content;
 use crate::failure::Failure;
 
 pub(super) use addresses::ADDRESSES;
@@ -66,7 +71,9 @@ struct Query<T: 'static> {
 #[derive(Debug)]
 struct Comparison {
     operation: Operation,
+    /// In lower case if it `ignores_case`.
     value: String,
+    ignores_case: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -86,16 +93,7 @@ impl Call<'_, '_> {
     /// # Errors
     /// The options are not valid JSON, or name an unknown column or operation.
     pub(super) fn list<T: Row>(&mut self, list: &'static List<T>, with: Arguments<'_>) -> Outcome {
-        let query = list.query(with.text(0).unwrap_or_default())?;
-        let place = |n: i64| usize::try_from(n).unwrap_or(0);
-        let (skipped, size) = match (with.count(1)?, with.count(2)?) {
-            (-1, _) | (_, -1) => (0, ROWS_MAX),
-            (page, size) => (
-                place(page.saturating_sub(1)).saturating_mul(place(size)),
-                place(size),
-            ),
-        };
-        self.start_list(Listing::new(list, query, skipped, size.min(ROWS_MAX)))
+        self.start_list(list.listing(with)?)
     }
 
     /// All rows of a kind, as the text of a JSON array.
@@ -108,13 +106,26 @@ impl Call<'_, '_> {
         let (units, result) = listing.step(self.look(&()));
         self.router.cx.spend(units);
         if result.is_none() {
-            self.list = Some(Box::new(listing));
+            self.later = Some(Content::List(Box::new(listing)));
         }
         Ok(result.unwrap_or(Json::Null))
     }
 }
 
-impl<T> List<T> {
+impl<T: Row> List<T> {
+    fn listing(&'static self, with: Arguments<'_>) -> Result<Listing<T>, Failure> {
+        let query = self.query(with.text(0).unwrap_or_default())?;
+        let place = |n: i64| usize::try_from(n).unwrap_or(0);
+        let (skipped, size) = match (with.count(1)?, with.count(2)?) {
+            (-1, _) | (_, -1) => (0, ROWS_MAX),
+            (page, size) => (
+                place(page.saturating_sub(1)).saturating_mul(place(size)),
+                place(size),
+            ),
+        };
+        Ok(Listing::new(self, query, skipped, size.min(ROWS_MAX)))
+    }
+
     fn row(&self, row: Look<'_, T>) -> Json {
         let shown = self.columns.iter().filter_map(|column| {
             let value = match column.shown {
@@ -138,8 +149,17 @@ impl<T> List<T> {
         let filter = match (text("field"), operation) {
             ("", _) | (_, None) => None,
             (field, Some(operation)) => {
-                let value = text("value").to_owned();
-                Some((self.column(field)?, Comparison { operation, value }))
+                let ignores_case = options.get("ignoreCase") == Some(&Json::Flag(true));
+                let value = match ignores_case {
+                    true => text("value").to_lowercase(),
+                    false => text("value").to_owned(),
+                };
+                let comparison = Comparison {
+                    operation,
+                    value,
+                    ignores_case,
+                };
+                Some((self.column(field)?, comparison))
             }
         };
         // `sortColumn` is the older name.
@@ -193,9 +213,13 @@ impl Comparison {
     fn passes(&self, value: &Json) -> bool {
         match value {
             Json::Number(number) => self.passes_number(*number),
+            Json::Fraction(number) => self.passes_number(*number),
             Json::List(items) => items.iter().any(|item| self.passes(item)),
             other => {
-                let text = other.to_word();
+                let text = match self.ignores_case {
+                    true => other.to_word().to_lowercase(),
+                    false => other.to_word(),
+                };
                 match self.operation {
                     Operation::Equals => text == self.value,
                     Operation::NotEquals => text != self.value,
@@ -207,8 +231,8 @@ impl Comparison {
         }
     }
 
-    fn passes_number(&self, number: i64) -> bool {
-        let Ok(value) = self.value.parse::<i64>() else {
+    fn passes_number<N: FromStr + PartialOrd + Copy>(&self, number: N) -> bool {
+        let Ok(value) = self.value.parse::<N>() else {
             return matches!(
                 self.operation,
                 Operation::NotEquals | Operation::NotContains

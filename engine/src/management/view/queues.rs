@@ -66,7 +66,7 @@ pub(in crate::management) const QUEUES: List<Queue> = List {
     sorted_by: "name",
 };
 
-const fn attribute(name: &'static str, getter: &str) -> Column<Queue> {
+pub(super) const fn attribute(name: &'static str, getter: &str) -> Column<Queue> {
     Column {
         name,
         shown: Shown::Text,

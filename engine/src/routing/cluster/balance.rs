@@ -87,7 +87,7 @@ impl Cluster {
         forwards
     }
 
-    fn drops(&self, binding: &RemoteBinding, sent: Sent<'_>) -> bool {
+    pub(crate) fn drops(&self, binding: &RemoteBinding, sent: Sent<'_>) -> bool {
         binding.announced.is_dropping && sent.is_judged && self.is_reachable(binding)
     }
 
@@ -98,13 +98,24 @@ impl Cluster {
         cx: &Context,
         pages: &PageStore,
         sent: Sent<'_>,
+        visit: impl FnMut(&Candidates<'_>),
+    ) -> usize {
+        let address = cx.state.addresses.get(sent.target.address);
+        address.map_or(0, |it| {
+            self.visit_candidates_on(cx, pages, &it.record.name, sent, visit)
+        })
+    }
+
+    /// [`Cluster::visit_candidates`] for an address that need not exist here.
+    pub(crate) fn visit_candidates_on(
+        &self,
+        cx: &Context,
+        pages: &PageStore,
+        address: &Arc<str>,
+        sent: Sent<'_>,
         mut visit: impl FnMut(&Candidates<'_>),
     ) -> usize {
         let (state, bindings) = (&cx.state, &self.bindings);
-        let address = state.addresses.get(sent.target.address);
-        let Some(address) = address.map(|it| &it.record.name) else {
-            return 0;
-        };
         let named = sent.target.queue.and_then(|id| state.queues.get(id));
         let mut examined = 0;
         for (key, namesakes) in bindings.reach(address) {
@@ -220,10 +231,17 @@ impl<'a> Candidates<'a> {
 
     /// The next queue of the highest precedence, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
     pub fn pick(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<Candidate<'a>> {
-        let count = self.queues.len();
-        if count == 1 {
-            return self.queues.first().copied();
+        if let [only] = self.queues[..] {
+            return Some(only);
         }
+        let (best, _) = self.next(cluster, sent)?;
+        self.namesakes.next.set(best + 1);
+        Some(self.queues[best])
+    }
+
+    /// The index of the queue that [`Candidates::pick`] would return, and whether it is in demand.
+    pub fn next(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<(usize, bool)> {
+        let count = self.queues.len();
         let balancing = self.queues.iter().find_map(|it| match it {
             Candidate::Remote(binding) => Some(cluster.member_of(binding)?.balancing),
             Candidate::Local(_) => None,
@@ -262,8 +280,7 @@ impl<'a> Candidates<'a> {
                 break;
             }
         }
-        self.namesakes.next.set(best + 1);
-        Some(self.queues[best])
+        Some((best, best_rank == 0))
     }
 }
 

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Counts the messages of an address or a queue that did not reach a consumer, in total and over the last minutes.
+
+use hind_model::id::MessageId;
+
+/// For how many ms an incident counts as recent.
+pub(crate) const RECENT: u64 = 5 * 60_000;
+/// A message that has returned to its queue this often counts as [`Incident::Redelivered`].
+pub(crate) const REDELIVERIES: u32 = 3;
+
+/// What happened to a message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Incident {
+    /// Its address had seen its duplicate id.
+    Duplicate,
+    /// Its address or the disk was full, and the policy is `DROP`.
+    Dropped,
+    /// Its address or the disk was full, and its producer got an error.
+    Refused,
+    /// It reached no queue.
+    Unrouted,
+    /// An exclusive divert took it.
+    Diverted,
+    Expired,
+    DeadLettered(DeadReason),
+    /// A newer message took its place on a last-value or ring queue.
+    Replaced,
+    /// It returned to its queue for at least the [third](REDELIVERIES) time.
+    Redelivered,
+    /// An operator purged, removed or moved it.
+    Removed,
+    /// Its `purge-on-no-consumers` queue lost the last consumer.
+    Purged,
+}
+
+/// Why a message was dead-lettered.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DeadReason {
+    /// `max-delivery-attempts`.
+    Attempts,
+    /// Its consumer rejected it.
+    Rejected,
+    /// It had no queue.
+    Unroutable,
+    /// A management operation.
+    Operator,
+}
+
+impl DeadReason {
+    /// The value of [`DEAD_REASON`](hind_model::message::properties::DEAD_REASON).
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Attempts => "attempts",
+            Self::Rejected => "rejected",
+            Self::Unroutable => "unroutable",
+            Self::Operator => "operator",
+        }
+    }
+}
+
+/// The incidents of one address or queue. Most have none, and then pay one pointer. Times are in ms since 1970.
+#[derive(Debug, Default)]
+pub(crate) struct Incidents(Option<Box<Counts>>);
+
+#[derive(Debug, Default)]
+struct Counts {
+    /// Apart from the others, because a filter is evaluated for every message.
+    filter: FilterCounts,
+    /// The first message that a consumer last released, and how often in a row.
+    released: (MessageId, u32),
+    others: Vec<Count>,
+}
+
+/// What a queue's filter has done.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct FilterCounts {
+    pub rejected: u64,
+    /// 0: never.
+    pub last_rejected: u64,
+    /// 0: never.
+    pub last_matched: u64,
+}
+
+#[derive(Debug)]
+struct Count {
+    incident: Incident,
+    total: u64,
+    last: u64,
+    current: Window,
+    /// The window before, if the current one followed it within [`RECENT`].
+    previous: Option<Window>,
+}
+
+/// The incidents of [`RECENT`] ms from the first of them.
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    start: u64,
+    count: u64,
+    progress: u64,
+}
+
+/// The recent incidents of one kind.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Recent {
+    pub count: u64,
+    pub first: u64,
+    pub last: u64,
+    /// The owner's count of ordinary messages at the first of them.
+    pub progress: u64,
+}
+
+impl Incidents {
+    /// Counts incidents. `progress` is a count of ordinary messages, by which a reader can tell the incidents' share.
+    pub fn add(&mut self, incident: Incident, count: u64, progress: u64, wall: u64) {
+        if count == 0 {
+            return;
+        }
+        let window = Window {
+            start: wall,
+            count,
+            progress,
+        };
+        let others = &mut self.0.get_or_insert_default().others;
+        let Some(known) = others.iter_mut().find(|it| it.incident == incident) else {
+            others.reserve_exact(1);
+            return others.push(Count {
+                incident,
+                total: count,
+                last: wall,
+                current: window,
+                previous: None,
+            });
+        };
+        if wall.saturating_sub(known.current.start) < RECENT {
+            known.current.count += count;
+        } else {
+            let before = std::mem::replace(&mut known.current, window);
+            known.previous = (wall.saturating_sub(known.last) < RECENT).then_some(before);
+        }
+        known.total += count;
+        known.last = wall;
+    }
+
+    /// Records one result of the queue's filter.
+    #[inline]
+    pub fn add_filtered(&mut self, has_matched: bool, wall: u64) {
+        let filter = &mut self.0.get_or_insert_default().filter;
+        if has_matched {
+            filter.last_matched = wall;
+        } else {
+            filter.rejected += 1;
+            filter.last_rejected = wall;
+        }
+    }
+
+    /// Records that a consumer returned messages without a failed attempt, of which `first` is the oldest.
+    pub fn add_released(&mut self, first: MessageId, wall: u64) {
+        let released = &mut self.0.get_or_insert_default().released;
+        let before = if released.0 == first { released.1 } else { 0 };
+        *released = (first, before.saturating_add(1));
+        if released.1 >= REDELIVERIES {
+            self.add(Incident::Redelivered, 1, 0, wall);
+        }
+    }
+
+    pub fn filter(&self) -> FilterCounts {
+        self.0.as_ref().map(|it| it.filter).unwrap_or_default()
+    }
+
+    /// The count since the broker became active.
+    pub fn total(&self, incident: Incident) -> u64 {
+        self.count(incident).map_or(0, |it| it.total)
+    }
+
+    /// The incidents of about the last [`RECENT`] ms, and of at most three times that.
+    pub fn recent(&self, incident: Incident, wall: u64) -> Option<Recent> {
+        let count = self.count(incident)?;
+        let is_recent = |at: u64| wall.saturating_sub(at) < RECENT;
+        let previous = count.previous.filter(|_| is_recent(count.current.start));
+        let first = previous.unwrap_or(count.current);
+        is_recent(count.last).then(|| Recent {
+            count: count.current.count + previous.map_or(0, |it| it.count),
+            first: first.start,
+            last: count.last,
+            progress: first.progress,
+        })
+    }
+
+    fn count(&self, incident: Incident) -> Option<&Count> {
+        let mut others = self.0.as_ref()?.others.iter();
+        others.find(|it| it.incident == incident)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MINUTE: u64 = 60_000;
+
+    #[test]
+    fn a_steady_stream_is_counted_over_the_last_minutes_and_forgotten_after_it_ends() {
+        let mut incidents = Incidents::default();
+        for minute in 0..=61 {
+            incidents.add(Incident::Expired, 2, minute, minute * MINUTE);
+        }
+        let recent = |minute| incidents.recent(Incident::Expired, minute * MINUTE);
+        let expected = |count, first| Recent {
+            count,
+            first: first * MINUTE,
+            last: 61 * MINUTE,
+            progress: first,
+        };
+        assert_eq!(recent(61), Some(expected(14, 55)));
+        assert_eq!(recent(65), Some(expected(4, 60)));
+        assert_eq!(recent(66), None);
+        assert_eq!(incidents.total(Incident::Expired), 124);
+        assert_eq!(incidents.total(Incident::Replaced), 0);
+    }
+
+    #[test]
+    fn an_incident_after_a_long_pause_stands_alone() {
+        let mut incidents = Incidents::default();
+        incidents.add(Incident::Duplicate, 9, 0, MINUTE);
+        incidents.add(Incident::Duplicate, 1, 0, 60 * MINUTE);
+        let recent = incidents.recent(Incident::Duplicate, 60 * MINUTE);
+        assert_eq!(recent.map(|it| it.count), Some(1));
+    }
+
+    #[test]
+    fn only_the_same_message_released_again_and_again_counts_as_redelivered() {
+        let mut incidents = Incidents::default();
+        for first in [1, 2, 3, 3, 4, 4, 4, 4] {
+            incidents.add_released(MessageId(first), 1);
+        }
+        assert_eq!(incidents.total(Incident::Redelivered), 2);
+    }
+}

@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The messages that have lately gone missing, from the [incidents](crate::incident) of a queue and its address.
+//!
+//! What a setting does by design, such as replacing a last value, is a finding only if it befell most of the messages.
+
+use super::report::Report;
+use super::wording::{counted, duration, excerpt};
+use super::{Scene, Subject, similar};
+use crate::address::registry::Address;
+use crate::cluster::outbound::is_announced;
+use crate::incident::{DeadReason, Incident, RECENT, REDELIVERIES, Recent};
+use crate::routing::undelivered::Cause;
+
+pub(super) fn check(of: Subject<'_>, report: &mut Report) {
+    let recent = |incident| of.queue.incidents().recent(incident, of.wall);
+    dead_lettered(of, report);
+    filtered(of, report);
+    if let Some(it) = recent(Incident::Expired) {
+        let text = format!(
+            "{} before a consumer took them. {}",
+            of.tell(it, "expired"),
+            destination(of, Cause::Expired)
+        );
+        let remedy =
+            "Consume sooner, or raise the producer's time to live or the address's expiry-delay.";
+        report.add("expired", text, remedy);
+    }
+    if let Some(it) = recent(Incident::Redelivered) {
+        let limit = match of.address.settings.max_delivery_attempts {
+            Some(max) if max > 0 => {
+                format!("max-delivery-attempts is {max}, and counts only failed deliveries.")
+            }
+            _ => "max-delivery-attempts is unlimited.".to_owned(),
+        };
+        let text = format!(
+            "Messages return to the queue again and again: {} beyond the first {} of a message{}. {limit}",
+            counted(it.count, "return"),
+            REDELIVERIES - 1,
+            of.period(it)
+        );
+        let remedy = "Find out in its log why the consumer rolls back, releases or disconnects. Limit \
+                      max-delivery-attempts, and set a redelivery-delay.";
+        report.add("redelivery-loop", text, remedy);
+    }
+    if let Some(it) = recent(Incident::Replaced) {
+        let options = of.queue.options();
+        let (kind, remedy) = match options.last_value {
+            true => (
+                "newer ones with the same last-value key",
+                "If every message counts, use a queue without a last-value key.",
+            ),
+            false => (
+                "newer ones, because of ring-size",
+                "Raise ring-size, or consume faster.",
+            ),
+        };
+        let consumed = of.queue.counters().acknowledged.saturating_sub(it.progress);
+        let text = format!("{} by {kind}.", of.tell(it, "replaced"));
+        report.add_if(
+            it.count > consumed && !options.non_destructive,
+            "replaced",
+            text,
+            remedy,
+        );
+    }
+    for (incident, how) in [
+        (Incident::Removed, "by an operator"),
+        (
+            Incident::Purged,
+            "when the last consumer left (purge-on-no-consumers)",
+        ),
+    ] {
+        let note = recent(incident).map(|it| format!("{} {how}.", of.tell(it, "removed")));
+        report.notes.extend(note);
+    }
+}
+
+fn dead_lettered(of: Subject<'_>, report: &mut Report) {
+    for (reason, why) in [
+        (
+            DeadReason::Attempts,
+            "because every delivery failed (max-delivery-attempts)",
+        ),
+        (DeadReason::Rejected, "because a consumer rejected them"),
+        (DeadReason::Operator, "by an operator"),
+    ] {
+        let incident = Incident::DeadLettered(reason);
+        let Some(it) = of.queue.incidents().recent(incident, of.wall) else {
+            continue;
+        };
+        let (what, to) = (of.tell(it, "dead-lettered"), destination(of, Cause::Dead));
+        let remedy = "Find out in its log why the consumer fails. The console's page of dead letters can retry them.";
+        let is_fault = reason != DeadReason::Operator;
+        report.add_if(
+            is_fault,
+            "dead-lettered",
+            format!("{what} {why}. {to}"),
+            remedy,
+        );
+    }
+}
+
+/// Where the dead or expired messages of the queue go.
+fn destination(of: Subject<'_>, cause: Cause) -> String {
+    let (setting, dropped) = match cause {
+        Cause::Dead => ("dead-letter-address", of.address.dropped_dead),
+        Cause::Expired => ("expiry-address", of.address.dropped_expired),
+    };
+    match (cause.address(&of.address.settings), dropped) {
+        (None, _) => format!("They are discarded, because the address has no {setting}."),
+        (Some(address), 0) => format!("They went to {}.", excerpt(address)),
+        (Some(address), _) => format!(
+            "They go to {}, but {} since the start reached no queue there and were discarded.",
+            excerpt(address),
+            counted(dropped, "message")
+        ),
+    }
+}
+
+fn filtered(of: Subject<'_>, report: &mut Report) {
+    let (queue, counts) = (of.queue, of.queue.incidents().filter());
+    let is_recent = |at| at != 0 && of.age(at) < RECENT;
+    let filter = excerpt(&queue.record().filter);
+    let text = if queue.has_broken_filter() {
+        format!("The queue's filter is invalid, and matches no message: {filter}")
+    } else if queue.filter().is_some() && is_recent(counts.last_rejected) {
+        let matched = match counts.last_matched {
+            0 => "It has matched none".to_owned(),
+            at => format!("It last matched one {} ago", duration(of.age(at))),
+        };
+        format!(
+            "The queue's filter has rejected {} since the start, the last {} ago. {matched}: {filter}",
+            counted(counts.rejected, "message"),
+            duration(of.age(counts.last_rejected))
+        )
+    } else {
+        return;
+    };
+    let remedy = format!(
+        "Correct the producer's properties or the filter. `{}` removes the filter.",
+        of.shell.update(queue.name(), "filter-string", "".into())
+    );
+    report.add_if(
+        !is_recent(counts.last_matched),
+        "filter-mismatch",
+        text,
+        remedy,
+    );
+}
+
+pub(super) fn check_address<'a>(of: Scene<'a>, address: &'a Address, report: &mut Report) {
+    let name = &address.record.name;
+    let recent = |incident| address.incidents.recent(incident, of.wall);
+    let routed_since = |it: Recent| address.routed.saturating_sub(it.progress);
+    for (incident, cause, consequence) in [
+        (
+            Incident::Dropped,
+            "dropped",
+            "Their producers were not told.",
+        ),
+        (
+            Incident::Refused,
+            "refused",
+            "Their producers got an error.",
+        ),
+    ] {
+        if let Some(it) = recent(incident) {
+            let what = of.tell(it, cause);
+            let text =
+                format!("{what} because the address {name} or the disk was full. {consequence}");
+            let remedy =
+                "Consume faster, raise the address's limits, or set address-full-policy to PAGE.";
+            report.add(cause, text, remedy);
+        }
+    }
+    if let Some(it) = recent(Incident::Duplicate) {
+        let what = of.tell(it, "discarded");
+        let text =
+            format!("{what} because the address {name} had already seen their duplicate id.");
+        let remedy = "Let the producer set a different _AMQ_DUPL_ID on each message, unless it is repeating them.";
+        report.add_if(it.count > routed_since(it), "duplicate", text, remedy);
+    }
+    if let Some(it) = recent(Incident::Diverted).filter(|_| !report.has("diverted")) {
+        let mut diverts = of.router.own.diverts.of(name);
+        diverts.retain(|it| it.deployment.exclusive);
+        let names = Vec::from_iter(diverts.iter().map(|it| &*it.deployment.name));
+        let by = match names.is_empty() {
+            true => "an exclusive divert that no longer exists".to_owned(),
+            false => format!("the exclusive divert {}", excerpt(&names.join(" or "))),
+        };
+        let text = format!("{} from {name} by {by}.", of.tell(it, "taken"));
+        // The diverted messages count as routed, too.
+        let is_fault = !names.is_empty() && 2 * it.count > routed_since(it);
+        report.add_if(is_fault, "diverted", text, of.shell.route(name));
+    }
+    if let Some(it) = recent(Incident::Unrouted) {
+        unrouted(of, address, it, it.count > routed_since(it), report);
+    }
+}
+
+fn unrouted(of: Scene<'_>, address: &Address, recent: Recent, is_most: bool, report: &mut Report) {
+    let (record, settings) = (&address.record, &address.settings);
+    let name = &record.name;
+    let explained = [
+        "disabled",
+        "purge-on-no-consumers",
+        "filter-mismatch",
+        "wrong-routing-type",
+    ];
+    // Subscribers of such addresses come and go, so only an operator who asks about one is told.
+    let is_expected = record.auto_created && !record.anycast
+        || record.temporary
+        || !is_announced(&of.cx.settings, name);
+    if explained.iter().any(|it| report.has(it)) || is_expected && of.is_quick {
+        return;
+    }
+    if !report.has("similar-name") {
+        similar::check_consumers(of, name, name, report);
+    }
+    let fate = match Cause::Dead
+        .address(settings)
+        .filter(|_| settings.send_to_dla_on_no_route)
+    {
+        Some(address) => format!(
+            "They went to {} (send-to-dla-on-no-route).",
+            excerpt(address)
+        ),
+        None => "They are lost.".to_owned(),
+    };
+    let text = format!(
+        "{} to {name} and reached no queue: there was none, or none accepted them. {fate}",
+        of.tell(recent, "sent")
+    );
+    let remedy = format!(
+        "Create the queue or the durable subscription before the producer sends. `{}` shows what happens now.",
+        of.shell.route(name)
+    );
+    report.add_if(is_most, "unrouted", text, remedy);
+}
+
+impl Scene<'_> {
+    /// "3 messages (between 2 minutes and 5 seconds ago) were dropped".
+    fn tell(&self, recent: Recent, participle: &str) -> String {
+        let verb = match (participle, recent.count) {
+            ("expired", _) => "",
+            (_, 1) => "was ",
+            _ => "were ",
+        };
+        let (messages, period) = (counted(recent.count, "message"), self.period(recent));
+        format!("{messages}{period} {verb}{participle}")
+    }
+
+    fn period(&self, recent: Recent) -> String {
+        let [first, last] = [recent.first, recent.last].map(|at| duration(self.age(at).max(1)));
+        match first == last {
+            true => format!(" ({last} ago)"),
+            false => format!(" (between {first} and {last} ago)"),
+        }
+    }
+}

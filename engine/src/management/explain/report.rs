@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The findings of an explanation, and their JSON form, which also passes between nodes.
+
+use hind_model::json::Json;
+
+use super::cause::{Class, rank};
+
+/// The result of `explainQueue` or `explainBroker`.
+#[derive(Debug, Default)]
+pub(super) struct Report {
+    /// The name that was asked for; `None` for the broker.
+    pub asked: Option<String>,
+    /// The messages and consumers of that queue, if it exists.
+    pub counts: Option<(u64, usize)>,
+    pub findings: Vec<Finding>,
+    /// The findings about the broker that are left out.
+    pub omitted: u64,
+    /// Remarks that are no fault.
+    pub notes: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Finding {
+    pub cause: String,
+    pub text: String,
+    /// One whole command if it begins with `hind `; otherwise a sentence.
+    pub remedy: String,
+    /// What a finding about the broker concerns.
+    pub queue: Option<String>,
+    pub address: Option<String>,
+    /// The node id, in a cluster.
+    pub node: Option<String>,
+}
+
+impl Finding {
+    /// Its place in the order of causes.
+    pub fn rank(&self) -> usize {
+        rank(&self.cause).map_or(0, |it| it.0)
+    }
+
+    pub fn class(&self) -> Class {
+        rank(&self.cause).map_or(Class::Stuck, |it| it.1)
+    }
+
+    fn to_json(&self, names_subject: bool) -> Json {
+        let text = |it: &str| Json::from(it);
+        let mut members = vec![
+            ("cause", text(&self.cause)),
+            ("text", text(&self.text)),
+            ("remedy", text(&self.remedy)),
+        ];
+        if names_subject {
+            members.push(("queue", self.queue.as_deref().into()));
+            members.push(("address", self.address.as_deref().into()));
+        }
+        members.extend(self.node.as_deref().map(|it| ("node", text(it))));
+        Json::object(members)
+    }
+
+    fn read(json: &Json) -> Option<Self> {
+        let text = |name| Some(json.get(name)?.as_text()?.to_owned());
+        Some(Self {
+            cause: text("cause")?,
+            text: text("text")?,
+            remedy: text("remedy")?,
+            queue: text("queue"),
+            address: text("address"),
+            node: None,
+        })
+    }
+}
+
+impl Report {
+    pub fn about(asked: &str) -> Self {
+        Self {
+            asked: Some(asked.to_owned()),
+            ..Self::default()
+        }
+    }
+
+    /// Adds a finding.
+    pub fn add(&mut self, cause: &str, text: impl Into<String>, remedy: impl Into<String>) {
+        debug_assert!(rank(cause).is_some(), "{cause} has no rank");
+        self.findings.push(Finding {
+            cause: cause.to_owned(),
+            text: text.into(),
+            remedy: remedy.into(),
+            ..Finding::default()
+        });
+    }
+
+    /// Adds a finding, or only its text as a note.
+    pub fn add_if(&mut self, is_fault: bool, cause: &str, text: String, remedy: impl Into<String>) {
+        match is_fault {
+            true => self.add(cause, text, remedy),
+            false => self.notes.push(text),
+        }
+    }
+
+    pub fn has(&self, cause: &str) -> bool {
+        self.findings.iter().any(|it| it.cause == cause)
+    }
+
+    pub fn has_class(&self, class: Class) -> bool {
+        self.findings.iter().any(|it| it.class() == class)
+    }
+
+    /// Puts the root causes of a queue first, or the most severe findings about the broker.
+    pub fn sort(&mut self) {
+        let is_survey = self.asked.is_none();
+        let key = |it: &Finding| (is_survey.then(|| it.class()), it.rank());
+        self.findings.sort_by_cached_key(key);
+    }
+
+    pub fn to_json(&self) -> Json {
+        let findings = self.findings.iter();
+        let findings = findings.map(|it| it.to_json(self.asked.is_none()));
+        let mut members = match &self.asked {
+            Some(asked) => vec![
+                ("queue", asked.as_str().into()),
+                ("messageCount", self.counts.map(|it| it.0).into()),
+                ("consumerCount", self.counts.map(|it| it.1).into()),
+            ],
+            None => vec![("count", (self.omitted + self.findings.len() as u64).into())],
+        };
+        members.push(("findings", Json::List(findings.collect())));
+        members.push(("notes", self.notes.clone().into()));
+        Json::object(members)
+    }
+
+    /// Reads what [`Report::to_json`] of another node has written.
+    pub fn read(json: &Json) -> Option<Self> {
+        let list = |name| match json.get(name) {
+            Some(Json::List(items)) => Some(items.iter()),
+            _ => None,
+        };
+        let count = |name| u64::try_from(json.get(name)?.as_number()?).ok();
+        let consumers = count("consumerCount").and_then(|it| usize::try_from(it).ok());
+        let findings = Vec::from_iter(list("findings")?.filter_map(Finding::read));
+        Some(Self {
+            asked: json.get("queue").and_then(Json::as_text).map(str::to_owned),
+            counts: count("messageCount").zip(consumers),
+            omitted: count("count").map_or(0, |it| it.saturating_sub(findings.len() as u64)),
+            findings,
+            notes: list("notes")?.map(Json::to_word).collect(),
+        })
+    }
+}

@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `explainBroker`: all that needs attention. Every queue and address gets a quick look, and the most severe a full one.
+
+use std::cmp::Reverse;
+
+use hind_model::id::{AddressId, QueueId};
+use hind_model::ordered::OrderedMap;
+
+use super::cause::Class;
+use super::report::{Finding, Report};
+use super::wording::excerpt;
+use super::{QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, waiting};
+use crate::cluster::outbound::is_announced;
+use crate::settings::store_and_forward::is_store_and_forward;
+
+/// The most findings that are listed.
+pub(super) const LISTED_MAX: usize = 100;
+
+/// A survey in progress.
+#[derive(Debug)]
+pub(super) struct Survey {
+    /// The last queue or address that has had its quick look; `None` when all have.
+    last: Option<Item>,
+    /// The most severe of those with a finding.
+    suspects: OrderedMap<(Class, usize, Reverse<u64>, Item), ()>,
+    report: Report,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Item {
+    Queue(QueueId),
+    Address(AddressId),
+}
+
+impl Survey {
+    pub fn new() -> Self {
+        Self {
+            last: Some(Item::Queue(QueueId(0))),
+            suspects: OrderedMap::new(),
+            report: Report::default(),
+        }
+    }
+
+    /// Does one turn's work. Returns its units and, at the end, the report.
+    pub fn step(&mut self, of: Scene<'_>) -> (u64, Option<Report>) {
+        let mut units = 0;
+        while units < of.cx.state.work.budget() {
+            if let Some(last) = self.last {
+                units += QUICK_UNITS;
+                self.last = last.next(of);
+                if let Some(item) = self.last {
+                    self.triage(of, item);
+                }
+            } else if let Some(((.., item), ())) = self.suspects.pop_first() {
+                let queue = match item {
+                    Item::Queue(id) => of.cx.state.queues.get(id),
+                    Item::Address(_) => None,
+                };
+                units += QUICK_UNITS + of.units(queue);
+                self.report.findings.extend(item.finding(of));
+            } else {
+                let mut report = std::mem::take(&mut self.report);
+                producers::check_replica(of.management.backup, &mut report);
+                producers::check_disk(of, None, &mut report);
+                permissions::check_recent(of, &mut report);
+                forwarding::check_credentials(of, &mut report);
+                waiting::check_forgotten_branch(of, &mut report);
+                return (units, Some(report));
+            }
+        }
+        (units, None)
+    }
+
+    fn triage(&mut self, of: Scene<'_>, item: Item) {
+        let Some(finding) = item.finding(of.quick()) else {
+            return;
+        };
+        let messages = match item {
+            Item::Queue(id) => of.cx.state.message_count(id),
+            Item::Address(_) => 0,
+        };
+        let suspect = (finding.class(), finding.rank(), Reverse(messages), item);
+        self.suspects.insert(suspect, ());
+        if self.suspects.len() > LISTED_MAX {
+            self.suspects.pop_last();
+            self.report.omitted += 1;
+        }
+    }
+}
+
+impl Item {
+    fn next(self, of: Scene<'_>) -> Option<Self> {
+        let state = &of.cx.state;
+        let address = |after| Some(Self::Address(state.addresses.next_after(after)?.record.id));
+        match self {
+            Self::Queue(id) => {
+                let next = state.queues.next_after(id).map(|it| Self::Queue(it.id()));
+                next.or_else(|| address(AddressId(0)))
+            }
+            Self::Address(id) => address(id),
+        }
+    }
+
+    /// The first of its findings that needs attention.
+    fn finding(self, of: Scene<'_>) -> Option<Finding> {
+        let (state, mut report) = (&of.cx.state, Report::default());
+        let (queue, address) = match self {
+            Self::Queue(id) => {
+                let subject = of.subject(state.queues.get(id)?)?;
+                subject.check(&mut report);
+                if subject.holds_by_design() {
+                    report.findings.retain(|it| it.cause != "no-consumer");
+                }
+                (Some(subject.queue.name()), subject.address)
+            }
+            Self::Address(id) => {
+                let address = state.addresses.get(id)?;
+                of.check_address(address, &mut report);
+                (None, address)
+            }
+        };
+        let findings = report.findings.into_iter();
+        let findings = findings.filter(|it| !matches!(it.class(), Class::Broker | Class::Routine));
+        let name = |it: &str| (it.len() <= NAME_MAX).then(|| it.to_owned());
+        let mut finding = findings.min_by_key(Finding::rank)?;
+        finding.queue = queue.and_then(|it| name(it));
+        finding.address = name(&address.record.name);
+        if let (Some(long), None) = (queue, &finding.queue) {
+            finding.text = format!("Queue {}: {}", excerpt(long), finding.text);
+        }
+        Some(finding)
+    }
+}
+
+/// A longer name is shortened, and is part of the finding's text.
+const NAME_MAX: usize = 1_024;
+
+impl Subject<'_> {
+    /// Whether the queue is meant to hold messages without a consumer.
+    pub(super) fn holds_by_design(&self) -> bool {
+        let (settings, queue) = (&self.cx.settings, self.queue);
+        let is_own = queue.is_internal() || !is_announced(settings, queue.address_name());
+        queue.options().non_destructive
+            || is_own && !is_store_and_forward(settings, queue.name())
+            || queue.ready_len() == 0 && queue.waiting().all.messages == self.messages
+    }
+}

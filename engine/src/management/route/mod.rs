@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `explainRoute`: what would happen to a message, without sending it or creating anything. See `docs/guides/why.md`.
+//!
+//! It follows the steps of the [`Router`](crate::routing::Router) on a [`Sketch`] of the bindings, and shares its rules where
+//! those change nothing. A seeded test compares the two.
+
+mod admission;
+mod delivery;
+mod probe;
+mod sketch;
+
+use std::sync::Arc;
+
+use hind_model::json::Json;
+
+use super::explain::wording::{counted, excerpt};
+use super::explain::{EXAMINED_MAX, Scene, similar};
+use super::handler::{Handler, operation};
+use super::operation::{Arguments, Call, Look, Outcome};
+use probe::Probe;
+use sketch::Sketch;
+
+pub(super) const OPERATIONS: &[Handler<()>] = &[operation("explainRoute", explain)];
+
+/// The most steps and queues that are listed.
+const LISTED_MAX: usize = 1_000;
+
+/// What becomes of the message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum End {
+    Routed,
+    Unrouted,
+    Dropped,
+    Refused,
+}
+
+/// The way of one message so far.
+struct Trace<'a> {
+    look: Look<'a, ()>,
+    sketch: Sketch<'a>,
+    steps: Vec<Json>,
+    /// The steps beyond [`LISTED_MAX`].
+    omitted: usize,
+    /// How far the next step is indented.
+    depth: usize,
+    /// The local queues that get the message, once for each copy.
+    queues: Vec<Arc<str>>,
+    /// How many queues on other nodes get it.
+    remote: usize,
+    /// A full address would drop a copy.
+    has_dropped: bool,
+    /// The queues and diverts that were examined.
+    examined: usize,
+    notes: Vec<String>,
+}
+
+/// `explainRoute(address, options)`.
+fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
+    let probe = Probe::read(with.name(0)?, with.text(1), call.turn.now.wall)?;
+    let look = call.look(&());
+    let mut trace = Trace {
+        look,
+        sketch: Sketch::new(look),
+        steps: Vec::new(),
+        omitted: 0,
+        depth: 0,
+        queues: Vec::new(),
+        remote: 0,
+        has_dropped: false,
+        examined: 0,
+        notes: Vec::new(),
+    };
+    let end = trace.follow(&probe);
+    let units =
+        trace.examined + 4 * trace.steps.len() + look.cx.state.queues.count().min(EXAMINED_MAX);
+    let result = trace.finish(&probe.message.address, end);
+    call.router.cx.state.work.spend_each(units);
+    Ok(result.to_string().into())
+}
+
+impl Trace<'_> {
+    fn follow(&mut self, probe: &Probe) -> End {
+        let target = match self.admit(probe) {
+            Ok(target) => target,
+            Err(end) => return end,
+        };
+        match self.send(&probe.message, &target, probe.routing) {
+            true => End::Routed,
+            false if self.has_dropped => End::Dropped,
+            false => End::Unrouted,
+        }
+    }
+
+    /// Records a step. `passes` is `None` if it cannot be known, or is only a remark.
+    fn step(
+        &mut self,
+        kind: &str,
+        name: &str,
+        passes: impl Into<Option<bool>>,
+        text: impl Into<String>,
+    ) {
+        if self.steps.len() == LISTED_MAX {
+            self.omitted += 1;
+            return;
+        }
+        self.steps.push(Json::object([
+            ("depth", self.depth.into()),
+            ("kind", kind.into()),
+            ("name", excerpt(name).into()),
+            ("passes", passes.into().into()),
+            ("text", Json::Text(text.into())),
+        ]));
+    }
+
+    /// Counts a queue or divert that is about to be examined. False once there have been too many.
+    fn may_examine(&mut self) -> bool {
+        self.examined += 1;
+        self.examined <= EXAMINED_MAX
+    }
+
+    fn finish(mut self, address: &str, end: End) -> Json {
+        let (outcome, summary) = match end {
+            End::Routed if self.remote == 0 => (
+                "routed",
+                format!(
+                    "The message would reach {}.",
+                    counted(self.queues.len(), "queue")
+                ),
+            ),
+            End::Routed => (
+                "routed",
+                format!(
+                    "The message would reach {} here and {} on other nodes.",
+                    counted(self.queues.len(), "queue"),
+                    self.remote
+                ),
+            ),
+            End::Unrouted => (
+                "unrouted",
+                "The message would be confirmed, and reach no queue.".to_owned(),
+            ),
+            End::Dropped => (
+                "dropped",
+                "The message would be confirmed and discarded.".to_owned(),
+            ),
+            End::Refused => ("refused", "The producer would get an error.".to_owned()),
+        };
+        if self.examined > EXAMINED_MAX {
+            let note = format!(
+                "Only the first {EXAMINED_MAX} queues and diverts were examined; more may get the message."
+            );
+            self.notes.push(note);
+        }
+        if self.omitted > 0 {
+            self.notes
+                .push(format!("{} further steps are not listed.", self.omitted));
+        }
+        if let Some(other) = similar::consumed_name(Scene::new(self.look), address, address) {
+            self.notes
+                .push(format!("A consumer waits on the similar name {other}."));
+        }
+        let queues = Vec::from_iter(self.queues.iter().take(LISTED_MAX));
+        Json::object([
+            ("address", address.into()),
+            ("outcome", outcome.into()),
+            ("summary", summary.into()),
+            ("queues", queues.into()),
+            ("steps", Json::List(self.steps)),
+            ("notes", self.notes.into()),
+        ])
+    }
+}

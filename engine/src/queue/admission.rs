@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Whether a queue takes a message that is routed to its address, and if not, why.
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::ConnectionId;
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
+use super::{Queue, WithPublisher};
+
+/// Why a queue does not take a message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Exclusion {
+    /// The message has the other routing type.
+    RoutingType,
+    /// It comes from the queue's no-local subscriber.
+    NoLocal,
+    Disabled,
+    /// `purge-on-no-consumers`. As in Artemis, such a queue accepts nothing while it has no consumers.
+    NoConsumers,
+    /// Only the broker puts messages on the queue.
+    Internal,
+    Filter,
+}
+
+impl Queue {
+    /// Whether a message may enter the queue. `publisher` returns the sender's client id, if it has one.
+    pub fn accepts<'m>(
+        &self,
+        message: &'m Message,
+        publisher: impl Fn() -> Option<&'m str>,
+    ) -> bool {
+        self.exclusion_by_name(message, publisher).is_none()
+    }
+
+    /// Why a message that names this queue does not enter it.
+    #[inline]
+    pub(crate) fn exclusion_by_name<'m>(
+        &self,
+        message: &'m Message,
+        publisher: impl Fn() -> Option<&'m str>,
+    ) -> Option<Exclusion> {
+        let rejects = |filter: &Selector| !filter.matches(&WithPublisher { message, publisher });
+        if !self.is_open() {
+            Some(match self.options.enabled {
+                true => Exclusion::NoConsumers,
+                false => Exclusion::Disabled,
+            })
+        } else if self.is_unroutable {
+            Some(Exclusion::Internal)
+        } else {
+            let is_rejected = self.filter_broken || self.filter.as_ref().is_some_and(rejects);
+            is_rejected.then_some(Exclusion::Filter)
+        }
+    }
+
+    /// Why a message to its address, or to one that its wildcard address matches, does not enter the queue.
+    #[inline]
+    pub(crate) fn exclusion<'m>(
+        &self,
+        message: &'m Message,
+        routing: Option<RoutingType>,
+        from: Option<ConnectionId>,
+        publisher: impl Fn() -> Option<&'m str>,
+    ) -> Option<Exclusion> {
+        if routing.is_some_and(|routing| routing != self.routing()) {
+            Some(Exclusion::RoutingType)
+        } else if from.is_some() && self.no_local_of == from || self.is_excluded(message) {
+            Some(Exclusion::NoLocal)
+        } else {
+            self.exclusion_by_name(message, publisher)
+        }
+    }
+
+    /// Counts what the filter did with a message that is really routed, and returns whether the queue takes it.
+    #[inline]
+    pub(crate) fn count_admission(&mut self, exclusion: Option<Exclusion>, wall: u64) -> bool {
+        match exclusion {
+            None if self.filter.is_some() => self.incidents.add_filtered(true, wall),
+            Some(Exclusion::Filter) => self.incidents.add_filtered(false, wall),
+            _ => {}
+        }
+        exclusion.is_none()
+    }
+
+    /// Whether it is enabled, and is not a `purge-on-no-consumers` queue without consumers.
+    pub(crate) fn is_open(&self) -> bool {
+        self.options.enabled && !(self.options.purge_on_no_consumers && self.has_no_consumers())
+    }
+
+    /// Whether the message is from the client that this no-local subscription excludes.
+    pub fn is_excluded(&self, message: &Message) -> bool {
+        self.excludes.as_ref().is_some_and(|client_id| {
+            let published = message.published.as_ref();
+            published.is_some_and(|published| published.client_id == *client_id)
+        })
+    }
+}
