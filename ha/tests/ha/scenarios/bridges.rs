@@ -107,7 +107,7 @@ impl Broker {
         requests.filter(is_engines).collect()
     }
 
-    fn bridge_dial(&mut self, millis: u64) -> Dial {
+    pub(crate) fn bridge_dial(&mut self, millis: u64) -> Dial {
         match &self.bridge_requests(millis)[..] {
             [Request::Dial(dial)] => (**dial).clone(),
             other => panic!("expected one dial: {other:?}"),
@@ -115,7 +115,7 @@ impl Broker {
     }
 
     /// Refuses this many attempts, the first after `millis`, and returns their addresses.
-    fn refuse_bridge(&mut self, millis: u64, attempts: usize) -> Vec<String> {
+    pub(crate) fn refuse_bridge(&mut self, millis: u64, attempts: usize) -> Vec<String> {
         let refuse = |number| {
             let dial = self.bridge_dial(if number == 0 { millis } else { 0 });
             self.input(Input::OutgoingEnded(dial.id, "refused".to_owned()));
@@ -139,7 +139,12 @@ impl Broker {
     }
 
     /// Returns what the connection's consumer receives.
-    fn establish_bridge(&mut self, connection: u64, dial: &Dial, node: &str) -> Vec<String> {
+    pub(crate) fn establish_bridge(
+        &mut self,
+        connection: u64,
+        dial: &Dial,
+        node: &str,
+    ) -> Vec<String> {
         self.open_bridge(connection, dial);
         let (node_id, is_hind) = (Some(node.into()), true);
         self.report_to_bridge(connection, dial, Report::Established { node_id, is_hind });

@@ -41,7 +41,7 @@ fn in_sync<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Pair {
 }
 
 /// The same after the death of the backup.
-fn alone<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Pair {
+pub(crate) fn alone<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Pair {
     let mut pair = in_sync(settings);
     pair.kill(1);
     pair.pass(500);

@@ -13,11 +13,15 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, ConsumerId, TransactionId};
 use hind_model::json::Json;
 use hind_model::management::{Kind, Resource};
-use hind_model::message::properties::{GROUP_ID, SCHEDULED_DELIVERY, Value};
+use hind_model::message::properties::{
+    DEAD_REASON, DEAD_TIME, DUPLICATE_ID, GROUP_ID, SCHEDULED_DELIVERY, Value,
+};
+use hind_model::message::{Message, Qos};
 use hind_model::security::permissions::{Permission, Permissions};
 
 use super::queries::{invoke, queue};
 use crate::scenarios::broker::*;
+use crate::scenarios::client::{attach, published};
 use crate::scenarios::pairs::Pair;
 use crate::scenarios::xa::{IN, WORK, xid};
 
@@ -26,7 +30,7 @@ const HEALTHY: [&str; 0] = [];
 const A_WHILE: u64 = 2_000;
 
 /// The anycast queue `q` with these members in its configuration. Client 1 produces; 2 and 3 may consume.
-fn staged(mut broker: Broker, options: &str) -> Broker {
+pub(super) fn staged(mut broker: Broker, options: &str) -> Broker {
     let options = format!(r#"{{"name":"q","address":"q","routing-type":"ANYCAST"{options}}}"#);
     let parameters = Json::List(vec![options.into()]).to_string();
     broker.query_value(invoke(Resource::broker(), "createQueue", &parameters));
@@ -36,7 +40,7 @@ fn staged(mut broker: Broker, options: &str) -> Broker {
     broker
 }
 
-fn plain(options: &str) -> Broker {
+pub(super) fn plain(options: &str) -> Broker {
     staged(Broker::with(&[]), options)
 }
 
@@ -54,13 +58,13 @@ fn words(command: &str) -> Vec<String> {
 }
 
 impl Broker {
-    fn explanation(&mut self, parameters: &str) -> Json {
+    pub(super) fn explanation(&mut self, parameters: &str) -> Json {
         let text = self.query_value(invoke(Resource::broker(), "explainQueue", parameters));
         Json::parse(&text.to_word()).expect("JSON")
     }
 
     /// One member of each finding.
-    fn findings(&mut self, parameters: &str, member: &str) -> Vec<String> {
+    pub(super) fn findings(&mut self, parameters: &str, member: &str) -> Vec<String> {
         let report = self.explanation(parameters);
         let Some(Json::List(findings)) = report.get("findings") else {
             panic!("{report}");
@@ -69,7 +73,7 @@ impl Broker {
         members.map(Json::to_word).collect()
     }
 
-    fn causes(&mut self) -> Vec<String> {
+    pub(super) fn causes(&mut self) -> Vec<String> {
         self.findings(r#"["q",null]"#, "cause")
     }
 
@@ -101,23 +105,23 @@ impl Broker {
         assert_eq!(self.causes(), HEALTHY, "after {remedy}");
     }
 
-    fn produce_for_q(&mut self, count: usize) {
+    pub(super) fn produce_for_q(&mut self, count: usize) {
         for _ in 0..count {
             self.send(1, message("q", "x"), Some(Anycast));
         }
     }
 
-    fn consume_from_q(&mut self, client: u64) {
+    pub(super) fn consume_from_q(&mut self, client: u64) {
         self.consume(client, 1, "q", Some(Anycast));
     }
 
-    fn consume_one_from_q(&mut self, client: u64) {
+    pub(super) fn consume_one_from_q(&mut self, client: u64) {
         self.consume_with(client, 1, "q", Some(Anycast), |it| {
             it.credit = Credit::messages(1)
         });
     }
 
-    fn xa_step(&mut self, client: u64, command: XaCommand) {
+    pub(super) fn xa_step(&mut self, client: u64, command: XaCommand) {
         let ticket = self.ticket();
         self.ask(client, Command::Xa(SESSION, command, ticket));
     }
@@ -332,7 +336,12 @@ fn a_full_address_is_named_under_each_policy() {
             text.contains("max-size-messages is reached (2 of 2)"),
             "{text}"
         );
-        broker.mend("address-full");
+        assert_eq!(broker.causes(), ["address-full"]);
+        let remedy = broker.findings(r#"["q"]"#, "remedy").remove(0);
+        assert!(
+            remedy.contains("`hind why q`") && !remedy.contains("purge"),
+            "it has a consumer: {remedy}"
+        );
     }
 }
 
@@ -353,7 +362,8 @@ fn the_other_routing_type_of_a_producer_or_consumer_is_named() {
     assert_eq!(broker.causes(), HEALTHY);
     broker.consume(2, 1, "q", Some(Multicast));
     broker.produce_for_q(1);
-    assert_eq!(broker.causes(), ["no-consumer", "wrong-routing-type"]);
+    assert_eq!(broker.causes(), ["wrong-routing-type", "no-consumer"]);
+    assert!(!broker.explanation(r#"["q"]"#).to_string().contains("purge"));
 }
 
 #[test]
@@ -361,7 +371,24 @@ fn a_filter_or_divert_that_keeps_all_messages_out_is_named() {
     let mut broker = plain(r#","filter-string":"n = 1""#);
     assert_eq!(broker.causes(), HEALTHY);
     broker.produce_for_q(1);
-    broker.mend("filter-mismatch");
+    assert_eq!(broker.causes(), ["filter-mismatch"]);
+    broker.send(
+        1,
+        with_property(message("q", "x"), "n", Value::Int(1)),
+        Some(Anycast),
+    );
+    broker.consume_from_q(2);
+    assert_eq!(
+        broker.causes(),
+        HEALTHY,
+        "a filter that matches some is a note"
+    );
+    assert!(
+        broker
+            .explanation(r#"["q"]"#)
+            .to_string()
+            .contains("has rejected 1 message")
+    );
     let divert = r#"["d","d","q","elsewhere",true,null,null]"#;
     broker.query_value(invoke(Resource::broker(), "createDivert", divert));
     broker.mend("diverted");
@@ -425,6 +452,136 @@ fn a_missing_queue_gets_the_nearest_name() {
     assert!(
         remedy.starts_with("hind queue create --name invoices "),
         "{remedy}"
+    );
+}
+
+#[test]
+fn what_befalls_a_few_messages_by_design_is_a_note_and_a_loss_is_forgotten_after_five_minutes() {
+    let mut broker = plain("");
+    broker.consume_with(2, 1, "q", Some(Anycast), |it| {
+        it.settling = Settling::BySending
+    });
+    for id in ["a", "a", "b", "c"] {
+        broker.send(
+            1,
+            with_property(message("q", "x"), DUPLICATE_ID, Value::Text(id)),
+            Some(Anycast),
+        );
+    }
+    assert_eq!(broker.causes(), HEALTHY);
+    let report = broker.explanation(r#"["q"]"#).to_string();
+    assert!(
+        report.contains("1 message (1 second ago) was discarded because"),
+        "{report}"
+    );
+    broker.send(
+        1,
+        Message {
+            expiration: 1,
+            ..message("q", "x")
+        },
+        Some(Anycast),
+    );
+    broker.pass(5 * 60_000 - 1);
+    assert_eq!(broker.causes(), ["expired"]);
+    broker.pass(1);
+    let report = broker.explanation(r#"["q"]"#).to_string();
+    assert!(report.ends_with(r#""findings":[],"notes":[]}"#), "{report}");
+}
+
+#[test]
+fn a_consumer_that_keeps_receiving_is_named_after_half_a_minute_without_an_acknowledgement() {
+    let mut broker = plain("");
+    broker.consume_from_q(2);
+    broker.pass(3_600_000);
+    for _ in 0..30 {
+        broker.produce_for_q(1);
+        assert_eq!(broker.causes(), HEALTHY);
+        broker.pass(1_000);
+    }
+    assert_eq!(broker.causes(), ["unacknowledged"]);
+    broker.settle(2, 1, 1, Outcome::Accepted);
+    assert_eq!(broker.causes(), HEALTHY);
+}
+
+#[test]
+fn the_packets_of_an_mqtt_client_are_in_the_list_of_consumers() {
+    let mut broker = plain("");
+    broker.attach(4, attach("c"));
+    for (consumer, topic) in [(1, "t"), (2, "u")] {
+        broker.subscribe(4, consumer, "c", topic, Qos::AtLeastOnce);
+    }
+    for topic in ["t", "t", "t", "u"] {
+        broker.publish(1, published(topic, "x", Qos::AtLeastOnce));
+    }
+    broker.puback(4, 1);
+    let list = broker.query_value(invoke(Resource::broker(), "listConsumers", r#"["{}",1,9]"#));
+    let list = Json::parse(&list.to_word()).expect("JSON");
+    let columns = [
+        "queue",
+        "messagesInTransit",
+        "messagesAcknowledged",
+        "lastAcknowledgedTime",
+    ];
+    let row = |at| {
+        columns.map(|name| {
+            list.get("data")
+                .and_then(|it| it.at(at)?.get(name))
+                .expect(name)
+                .to_word()
+        })
+    };
+    assert_eq!(
+        [row(0), row(1)],
+        [["c.t", "2", "1", "1000000"], ["c.u", "1", "0", "0"]]
+    );
+}
+
+#[test]
+fn a_dead_letter_has_its_reason_and_time_until_it_is_retried() {
+    let dying = AddressSettingsOverrides {
+        dead_letter_address: Some(Some("DLQ".to_owned())),
+        max_delivery_attempts: Some(Some(1)),
+        ..AddressSettingsOverrides::default()
+    };
+    let mut broker = staged(Broker::with(&[("q", dying)]), "");
+    broker.query_value(invoke(
+        Resource::broker(),
+        "createQueue",
+        r#"["DLQ","DLQ",true,"ANYCAST"]"#,
+    ));
+    broker.produce_for_q(3);
+    broker.consume_with(2, 1, "q", Some(Anycast), |it| {
+        it.credit = Credit::messages(2)
+    });
+    broker.settle(2, 1, 1, Outcome::Failed);
+    broker.settle(2, 1, 2, Outcome::Rejected);
+    broker.query_value(invoke(
+        queue("q"),
+        "sendMessagesToDeadLetterAddress",
+        r#"[""]"#,
+    ));
+    let marks = |broker: &Broker, queue: &str| {
+        let queue = broker
+            .node
+            .engine()
+            .state()
+            .queues
+            .named(queue)
+            .expect(queue);
+        let marks = queue.entries().flat_map(|(_, it)| {
+            [DEAD_REASON, DEAD_TIME].map(|name| it.message.properties.get(name))
+        });
+        Vec::from_iter(marks.flatten().map(|it| it.to_text().into_owned())).join(" ")
+    };
+    assert_eq!(
+        marks(&broker, "DLQ"),
+        "attempts 1000000 rejected 1000000 operator 1000000"
+    );
+    broker.query_value(invoke(queue("DLQ"), "retryMessages", "[]"));
+    assert_eq!(
+        (broker.queue_len("q"), marks(&broker, "q")),
+        (Some(3), String::new())
     );
 }
 

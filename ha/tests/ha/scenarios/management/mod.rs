@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Requests to management and what comes back, as recorded between the `artemis` command line 2.44.0 and Artemis 2.44.0.
 
+mod causes;
 mod cli;
 mod clients;
 mod explain;
@@ -13,7 +14,9 @@ mod operators;
 mod paged;
 mod plugins;
 mod queries;
+mod route;
 mod settings;
+mod survey;
 
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::message::properties::{PropertiesBuilder, TEXT_IS_NULL, Value};

@@ -62,7 +62,7 @@ fn cause(answer: Result<Answer, Fault>) -> Option<Cause> {
 }
 
 impl Broker {
-    fn begin_query(&mut self, user: &str, query: Query) -> Ticket {
+    pub(super) fn begin_query(&mut self, user: &str, query: Query) -> Ticket {
         let (ticket, caller) = (self.ticket(), caller(user));
         self.input(Input::Query(Box::new(QueryRequest {
             ticket,
@@ -72,7 +72,7 @@ impl Broker {
         ticket
     }
 
-    fn answers(&mut self) -> Vec<Answered> {
+    pub(super) fn answers(&mut self) -> Vec<Answered> {
         self.node.take_answers().collect()
     }
 
