@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the site needs from the server around it: the facts of a connection, the login modules and randomness.
 
-use std::net::SocketAddr;
-use std::time::Instant;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
 
 use hind_config::security::bootstrap::web::App;
 use hind_model::security::user::{Credentials, Identity};
@@ -13,6 +13,17 @@ use crate::broker::Pending;
 pub trait Host: Send + Sync {
     /// Asks the login modules, with the connection's certificate if it has one. `None` if they refuse.
     fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>>;
+
+    /// As [`Self::authenticate`], for credentials that may be a guess. After too many wrong ones they are not checked, and the
+    /// error is how long the client must wait. `forwarded` is the client that a proxy names.
+    #[doc(hidden)]
+    fn attempt<'a>(
+        &'a self,
+        credentials: &'a Credentials,
+        _forwarded: Option<IpAddr>,
+    ) -> Pending<'a, Result<Option<Identity>, Duration>> {
+        Box::pin(async { Ok(self.authenticate(credentials.clone()).await) })
+    }
 
     /// Audits a successful login to the console.
     fn admitted(&self, identity: &Identity);

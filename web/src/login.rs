@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hind_model::security::user::{Credentials, Identity};
-use http::header::AUTHORIZATION;
+use http::header::{AUTHORIZATION, RETRY_AFTER};
 use http::{HeaderValue, Method, StatusCode};
 
 use crate::console::{self, TOKEN_FIELD};
 use crate::cookies::{Cookies, LOGIN, SESSION};
 use crate::host::Arrival;
-use crate::security::{header, is_declared_foreign, is_same_token};
+use crate::security::{forwarded_client, header, is_foreign_form, is_same_token};
 use crate::session::{Session, Sessions};
 use crate::{Request, Response, reply};
 
@@ -36,23 +36,40 @@ pub struct LoginRules {
 enum Refusal {
     Credentials,
     Role,
+    /// The credentials were not checked. The client may try again after this many seconds.
+    Throttled(u64),
 }
 
 impl Refusal {
-    fn reason(self) -> &'static str {
+    /// The reason for the audit log, which a throttled client must not fill.
+    fn reason(self) -> Option<&'static str> {
         match self {
-            Self::Credentials => "the login modules refused the credentials",
-            Self::Role => "the user has none of the roles in HAWTIO_ROLES",
+            Self::Credentials => Some("the login modules refused the credentials"),
+            Self::Role => Some("the user has none of the roles in HAWTIO_ROLES"),
+            Self::Throttled(_) => None,
         }
     }
 
-    fn advice(self) -> &'static str {
+    fn advice(self) -> String {
         match self {
-            Self::Credentials => "Wrong user name or password.",
+            Self::Credentials => "Wrong user name or password.".to_owned(),
             Self::Role => {
                 "This user has none of the console's roles (HAWTIO_ROLES in etc/artemis.profile)."
+                    .to_owned()
+            }
+            Self::Throttled(seconds) => {
+                format!("Too many failed logins. Try again in {seconds} s.")
             }
         }
+    }
+
+    /// Tells a throttled client when to try again.
+    fn with_retry_after(self, mut response: Response) -> Response {
+        if let Self::Throttled(seconds) = self {
+            *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
+            response.headers_mut().insert(RETRY_AFTER, seconds.into());
+        }
+        response
     }
 }
 
@@ -81,15 +98,25 @@ impl Logins {
         self.sessions.expire(now);
     }
 
-    /// The user of a Jolokia request; `None` calls for [`forbidden`].
-    pub async fn basic(&self, request: &Request, arrival: &Arrival<'_>) -> Option<Identity> {
+    /// The user of a Jolokia request, or its refusal.
+    pub async fn basic(
+        &self,
+        request: &Request,
+        arrival: &Arrival<'_>,
+    ) -> Result<Identity, Box<Response>> {
         let credentials = basic_credentials(request);
         if credentials.is_none() && !self.needs_no_password(arrival) {
-            return None;
+            return Err(forbidden().into());
         }
-        self.attempt(&credentials.unwrap_or_default(), arrival)
-            .await
-            .ok()
+        let credentials = credentials.unwrap_or_default();
+        let outcome = self.attempt(&credentials, request, arrival).await;
+        outcome.map_err(|refusal| match refusal {
+            Refusal::Throttled(_) => {
+                let text = reply::text(StatusCode::TOO_MANY_REQUESTS, &refusal.advice());
+                refusal.with_retry_after(text).into()
+            }
+            Refusal::Credentials | Refusal::Role => forbidden().into(),
+        })
     }
 
     /// Admits a request to the console at `base`, or answers it. `path` follows `base`.
@@ -107,8 +134,8 @@ impl Logins {
             is_tls,
         };
         let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
-        if !is_read && is_declared_foreign(request) == Some(true) {
-            return Admission::Answered(forged());
+        if !is_read && is_foreign_form(request) {
+            return Admission::Answered(foreign_form());
         }
         if path == "/login" && !is_read {
             return Admission::Answered(self.submit(&cookies, arrival).await);
@@ -117,7 +144,10 @@ impl Logins {
         let query = request.uri().query().unwrap_or_default().as_bytes();
         let next = || field(query, "next").unwrap_or_default();
         Admission::Answered(match (self.resume(&id, arrival).await, path) {
-            (None, "/login") => self.offer(&cookies, arrival, &next()).await,
+            // Probes expect status 200 from Artemis's `index.html`.
+            (None, "/login" | "/index.html") if is_read => {
+                self.offer(&cookies, arrival, &next()).await
+            }
             (None, _) => to_login(request, base, is_read),
             (Some(_), "/login") => reply::redirect(StatusCode::SEE_OTHER, &local(base, &next())),
             (Some((_, token)), _) if !is_read && !has_token(request, &token) => forged(),
@@ -136,19 +166,8 @@ impl Logins {
         !self.rules.enabled || arrival.has_certificate
     }
 
-    async fn identify(
-        &self,
-        credentials: &Credentials,
-        arrival: &Arrival<'_>,
-    ) -> Result<Identity, Refusal> {
-        if !self.rules.enabled {
-            let user = "anonymous".into();
-            return Ok(Identity {
-                user,
-                ..Identity::default()
-            });
-        }
-        let identity = arrival.host.authenticate(credentials.clone()).await;
+    /// Applies the rules to the answer of the login modules.
+    fn admit(&self, identity: Option<Identity>) -> Result<Identity, Refusal> {
         let identity = identity.ok_or(Refusal::Credentials)?;
         match &self.rules.roles {
             Some(roles) if !roles.iter().any(|role| identity.roles.contains(role)) => {
@@ -158,18 +177,32 @@ impl Logins {
         }
     }
 
-    /// As [`Self::identify`], but a failure is audited and delayed.
+    /// Checks the credentials of a session again. They are no guess, so they are not throttled.
+    async fn identify(&self, session: &Session, arrival: &Arrival<'_>) -> Option<Identity> {
+        if !self.rules.enabled {
+            return Some(anonymous());
+        }
+        let identity = arrival.host.authenticate(session.credentials.clone()).await;
+        self.admit(identity).ok()
+    }
+
+    /// Checks the credentials of a request. A failure is audited, delayed and counted.
     async fn attempt(
         &self,
         credentials: &Credentials,
+        request: &Request,
         arrival: &Arrival<'_>,
     ) -> Result<Identity, Refusal> {
-        let outcome = self.identify(credentials, arrival).await;
-        if let Err(refusal) = outcome {
-            arrival
-                .host
-                .refused(credentials.user.as_deref(), refusal.reason())
-                .await;
+        if !self.rules.enabled {
+            return Ok(anonymous());
+        }
+        let host = arrival.host;
+        let outcome = match host.attempt(credentials, forwarded_client(request)).await {
+            Ok(identity) => self.admit(identity),
+            Err(wait) => Err(Refusal::Throttled(wait.as_secs_f64().ceil() as u64)),
+        };
+        if let Some(reason) = outcome.as_ref().err().and_then(|refusal| refusal.reason()) {
+            host.refused(credentials.user.as_deref(), reason).await;
         }
         outcome
     }
@@ -177,7 +210,7 @@ impl Logins {
     /// The user and CSRF token of a session. The session ends if its credentials no longer yield its user.
     async fn resume(&self, id: &str, arrival: &Arrival<'_>) -> Option<(Identity, String)> {
         let session = self.sessions.resume(id, arrival.now)?;
-        let identity = self.identify(&session.credentials, arrival).await.ok();
+        let identity = self.identify(&session, arrival).await;
         let identity = identity.filter(|identity| identity.user == session.user);
         if identity.is_none() {
             self.sessions.close(id);
@@ -189,7 +222,7 @@ impl Logins {
     async fn offer(&self, cookies: &Cookies<'_>, arrival: &Arrival<'_>, next: &str) -> Response {
         let none = Credentials::default();
         if self.needs_no_password(arrival)
-            && let Ok(identity) = self.attempt(&none, arrival).await
+            && let Ok(identity) = self.attempt(&none, cookies.request, arrival).await
         {
             return self.open_session(cookies, arrival, &identity, none, next);
         }
@@ -207,9 +240,11 @@ impl Logins {
             user: field(body, "user"),
             password: field(body, "password"),
         };
-        match self.attempt(&credentials, arrival).await {
+        match self.attempt(&credentials, cookies.request, arrival).await {
             Ok(identity) => self.open_session(cookies, arrival, &identity, credentials, &next),
-            Err(refusal) => form(cookies, arrival, &next, Some(refusal.advice())),
+            Err(refusal) => {
+                refusal.with_retry_after(form(cookies, arrival, &next, Some(&refusal.advice())))
+            }
         }
     }
 
@@ -241,8 +276,15 @@ impl Logins {
     }
 }
 
+fn anonymous() -> Identity {
+    Identity {
+        user: "anonymous".into(),
+        ..Identity::default()
+    }
+}
+
 /// Hawtio's answer to a Jolokia request without a valid login. It is no challenge, so browsers cache no credentials.
-pub(crate) fn forbidden() -> Response {
+fn forbidden() -> Response {
     let mut response = reply::empty(StatusCode::FORBIDDEN);
     let reason = HeaderValue::from_static("NONE");
     response
@@ -254,6 +296,12 @@ pub(crate) fn forbidden() -> Response {
 pub(crate) fn forged() -> Response {
     let text =
         "Refused: the request comes from another site, or from a page of an earlier session.";
+    reply::text(StatusCode::FORBIDDEN, text)
+}
+
+fn foreign_form() -> Response {
+    let text = "Refused: the form comes from another site. If a proxy serves the console, make it pass on the Host header with \
+                its port, or set X-Forwarded-Host.";
     reply::text(StatusCode::FORBIDDEN, text)
 }
 
@@ -291,7 +339,12 @@ fn to_login(request: &Request, base: &str, returns: bool) -> Response {
         location.push_str("?next=");
         location.extend(form_urlencoded::byte_serialize(target.as_str().as_bytes()));
     }
-    reply::redirect(StatusCode::SEE_OTHER, &location)
+    // Probes compare the status with Artemis's. After a POST, only 303 makes every client change to GET.
+    let status = match returns {
+        true => StatusCode::FOUND,
+        false => StatusCode::SEE_OTHER,
+    };
+    reply::redirect(status, &location)
 }
 
 /// `next` if it is a page of the console, otherwise the first page: a link to the login must not lead to another site.

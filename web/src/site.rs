@@ -160,8 +160,9 @@ impl Site {
         if security::is_foreign(request) && !self.jolokia.trusts_page(request) {
             return login::forged();
         }
-        let Some(identity) = self.logins.basic(request, arrival).await else {
-            return login::forbidden();
+        let identity = match self.logins.basic(request, arrival).await {
+            Ok(identity) => identity,
+            Err(refusal) => return *refusal,
         };
         let caller = caller(identity, arrival.remote);
         let management = self.guarded(&caller);
@@ -187,6 +188,10 @@ impl Site {
             Admission::Admitted(identity, token) => (identity, token),
             Admission::Answered(response) => return response,
         };
+        if is_artemis_page(path) {
+            return reply::redirect(StatusCode::FOUND, &format!("{base}/"));
+        }
+        let path = if path == "/index.html" { "/" } else { path };
         let caller = caller(identity, arrival.remote);
         let (user, token) = (&*caller.identity.user, &*token);
         let status = &self.monitor.status();
@@ -200,6 +205,12 @@ impl Site {
             .handle(self.guarded(&caller), request, path, &visit)
             .await
     }
+}
+
+/// Whether a path below the console's is a page of Artemis's console, which a bookmark may name.
+fn is_artemis_page(path: &str) -> bool {
+    let mut pages = ["/artemis", "/auth/login", "/login.html"].into_iter();
+    pages.any(|page| below(path, page).is_some())
 }
 
 fn caller(identity: Identity, remote: SocketAddr) -> Caller {

@@ -17,6 +17,8 @@ pub mod connector;
 pub mod deferred;
 pub mod login;
 #[doc(hidden)]
+pub mod login_throttle;
+#[doc(hidden)]
 pub mod outgoing;
 pub mod peer;
 pub mod runtime;

@@ -33,6 +33,7 @@ use super::logins::Client;
 use super::progress::{Connections, Observed, Phase, Progress};
 use super::request_log::RequestLogger;
 use super::streamed::Streamed;
+use super::throttle::Throttle;
 use super::{body, compression};
 
 const TOO_SLOW: &[u8] =
@@ -47,6 +48,7 @@ const HANDSHAKE_LINES_PER_MINUTE: u32 = 5;
 pub(super) struct Shared {
     pub site: Site,
     pub logins: Arc<LoginChecker>,
+    pub throttle: Arc<Throttle>,
     pub connections: Arc<Connections>,
     pub body_budget: Semaphore,
     pub header_bytes_max: usize,
@@ -112,6 +114,7 @@ async fn serve(
         .map(Arc::new);
     let client = Client {
         logins,
+        throttle: Arc::clone(&endpoint.shared.throttle),
         remote,
         certificate,
     };

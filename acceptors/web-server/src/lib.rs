@@ -16,6 +16,7 @@ mod progress;
 mod request_log;
 mod server;
 mod streamed;
+mod throttle;
 
 use std::io;
 use std::path::PathBuf;

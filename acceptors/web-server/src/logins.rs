@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Gives the site the login modules, the audit log and randomness.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_connections::login::{Applicant, LoginChecker};
+use hind_connections::login_throttle::Attempt;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
 use hind_model::security::user::{Credentials, Identity};
@@ -13,12 +15,15 @@ use hind_tls::Certificate;
 use hind_web::broker::Pending;
 use hind_web::host::Host;
 
+use super::throttle::Throttle;
+
 /// A name from a client is cut to this many characters in the log.
 const LOGGED_NAME_MAX: usize = 256;
 
 /// The client of one connection.
 pub(super) struct Client {
     pub logins: Arc<LoginChecker>,
+    pub throttle: Arc<Throttle>,
     pub remote: SocketAddr,
     /// Its TLS certificate, if a login module reads certificates.
     pub certificate: Option<Arc<Certificate>>,
@@ -34,6 +39,25 @@ impl Host for Client {
         Box::pin(self.logins.identify(applicant))
     }
 
+    fn attempt<'a>(
+        &'a self,
+        credentials: &'a Credentials,
+        forwarded: Option<IpAddr>,
+    ) -> Pending<'a, Result<Option<Identity>, Duration>> {
+        let check = self.authenticate(credentials.clone());
+        // A certificate cannot be guessed.
+        let Some(password) = &credentials.password else {
+            return Box::pin(async { Ok(check.await) });
+        };
+        let attempt = Attempt {
+            peer: self.remote.ip(),
+            forwarded,
+            user: credentials.user.as_deref().unwrap_or_default(),
+            password,
+        };
+        Box::pin(self.throttle.run(attempt, check))
+    }
+
     fn admitted(&self, identity: &Identity) {
         let roles: Vec<&str> = identity.roles.iter().map(String::as_str).collect();
         let (user, roles, remote) = (&identity.user, roles.join(","), self.remote);
@@ -45,11 +69,7 @@ impl Host for Client {
 
     fn refused<'a>(&'a self, user: Option<&'a str>, reason: &'a str) -> Pending<'a, ()> {
         let user = user.or(self.certificate.as_deref().map(Certificate::subject));
-        let user: String = user
-            .unwrap_or("anonymous")
-            .chars()
-            .take(LOGGED_NAME_MAX)
-            .collect();
+        let user = logged_name(user.unwrap_or("anonymous"));
         let remote = self.remote;
         let text = format!(
             "AMQ601716: User {user}@{remote} failed authentication on connection web, reason: {reason}"
@@ -61,4 +81,9 @@ impl Host for Client {
     fn random(&self) -> Option<u128> {
         entropy::bytes().map(u128::from_ne_bytes).ok()
     }
+}
+
+/// As much of a client's user name as the log shows.
+pub(super) fn logged_name(user: &str) -> String {
+    user.chars().take(LOGGED_NAME_MAX).collect()
 }

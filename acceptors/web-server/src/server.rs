@@ -56,6 +56,7 @@ impl Server {
         let shared = Shared {
             site: Site::new(options.site.clone(), broker.clone(), broker.clone()),
             logins: Arc::clone(&control.logins),
+            throttle: Arc::default(),
             connections: Arc::default(),
             body_budget: Semaphore::new(body::BUDGET_BYTES),
             header_bytes_max: options.web.header_bytes_max,

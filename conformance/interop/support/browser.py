@@ -18,7 +18,7 @@ class Browser:
         self.cookies: dict[str, str] = {}
 
     def request(self, path: str, form: Any = None, **headers: str | None) -> Reply:
-        headers |= {"Cookie": "; ".join(f"{name}={value}" for name, value in self.cookies.items()), "Origin": None}
+        headers = {"Cookie": "; ".join(f"{name}={value}" for name, value in self.cookies.items()), "Origin": None} | headers
         if form is not None:
             form, headers["Content-Type"] = urlencode(form), "application/x-www-form-urlencoded"
         reply = self.broker.http(path, form, headers=headers, login=None, tls=self.tls)

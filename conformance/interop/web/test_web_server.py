@@ -94,7 +94,8 @@ def test_the_addresses_are_logged_after_the_acceptors_are_open(web):
 
 def test_the_root_leads_to_the_login_and_every_response_has_the_security_headers(web):
     for path, status, location in [("/", 302, "/console"), ("/console", 301, "/console/"), ("/nothing", 404, None), (VERSION, 403, None),
-                                   ("/console/", 303, "/console/login?next=%2Fconsole%2F"), ("/console/login", 200, None)]:
+                                   ("/console/", 302, "/console/login?next=%2Fconsole%2F"), ("/console/login", 200, None),
+                                   ("/console/index.html", 200, None)]:
         reply = web.http(path, login=None)
         assert (reply.status, reply.headers["Location"]) == (status, location)
         assert "default-src 'none'" in reply.headers["Content-Security-Policy"]
@@ -149,6 +150,23 @@ def test_a_form_needs_the_token_of_its_session_and_its_own_origin(web):
         assert browser.request("/console/logout", form, **{"Sec-Fetch-Site": site}).status == 403
     assert browser.request("/console/logout").status == 405
     assert browser.is_logged_in()
+
+
+@pytest.mark.parametrize("origin", ["http://other.invalid", "http://localhost:1", "null"])
+def test_a_form_with_a_valid_token_and_a_foreign_origin_is_refused(web, origin):
+    browser, own = Browser(web), f"http://{web.host}:{web.web_port}"
+    login = {"user": USER, "password": PASSWORD, "csrf": browser.token("/console/login")}
+    assert [browser.request("/console/login", login, Origin=it).status for it in (origin, own)] == [403, 303]
+    logout = {"csrf": browser.token("/console/")}
+    assert [browser.request("/console/logout", logout, Origin=it).status for it in (origin, own)] == [403, 303]
+
+
+def test_bookmarks_of_the_console_of_artemis_lead_to_the_overview(web):
+    browser = Browser(web)
+    browser.log_in()
+    assert "<title>Overview" in browser.request("/console/index.html").text
+    for path in ("/console/auth/login", "/console/artemis/artemisQueues?nid=root"):
+        assert browser.request(path).headers["Location"] == "/console/"
 
 
 @pytest.mark.parametrize(("headers", "status"), [

@@ -77,7 +77,7 @@ impl Jolokia {
             process: &self.process,
         };
         let response = match *request.method() {
-            Method::GET | Method::POST => {
+            Method::GET | Method::HEAD | Method::POST => {
                 let budget = Budget::new(Arc::clone(&self.answer_bytes));
                 answer(registry, policy, request, path, is_tls, budget).await
             }
@@ -118,7 +118,10 @@ async fn answer(
     let origin = origin.or_else(|| security::header(request, header::REFERER));
     policy.check_origin(origin, is_tls).map_err(forbidden)?;
     let (calls, options) = decode(request, path)?;
-    let method = request.method();
+    let method = match *request.method() {
+        Method::HEAD => &Method::GET,
+        _ => request.method(),
+    };
     let body = match calls {
         Calls::One(call) => match run(registry, policy, method, &call, &mut budget).await {
             Err(error) if error.class.is_none() => return Err(error),

@@ -2,6 +2,7 @@
 //! The `java.lang` MBeans that dashboards read, with the values of this process from `/proc`. A value that the system does
 //! not give is -1, as in Java.
 
+use std::ffi::OsString;
 use std::fs;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -31,6 +32,8 @@ pub(super) struct Process {
     /// The memory limit of the machine or control group in bytes.
     memory_max: Option<u64>,
     threads_peak: AtomicI64,
+    /// The ids of the threads at the previous reading, and how many threads all readings have seen.
+    threads_seen: Mutex<(Vec<OsString>, usize)>,
     process_load: Load,
     system_load: Load,
 }
@@ -41,6 +44,7 @@ impl Process {
             started: (Instant::now(), SystemTime::now()),
             memory_max,
             threads_peak: AtomicI64::new(0),
+            threads_seen: Mutex::default(),
             process_load: Load::default(),
             system_load: Load::default(),
         }
@@ -65,6 +69,7 @@ impl Process {
                 .threads()
                 .max(self.threads_peak.load(Ordering::Relaxed))
                 .into(),
+            "TotalStartedThreadCount" => self.threads_started(),
             "Name" if class.kind == "Runtime" => {
                 format!("{}@{}", std::process::id(), kernel("hostname")).into()
             }
@@ -106,6 +111,21 @@ impl Process {
             "CpuLoad" | "SystemCpuLoad" => self.system_load.update(system_ticks()).into(),
             _ => Json::Null,
         }
+    }
+
+    /// Linux does not count them, so a thread that starts and ends between two readings is missed.
+    fn threads_started(&self) -> Json {
+        let Ok(tasks) = fs::read_dir("/proc/self/task") else {
+            return Json::Number(-1);
+        };
+        let ids = Vec::from_iter(tasks.flatten().map(|task| task.file_name()));
+        let mut seen = self
+            .threads_seen
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let total = seen.1 + ids.iter().filter(|id| !seen.0.contains(id)).count();
+        *seen = (ids, total);
+        total.into()
     }
 
     fn threads(&self) -> i64 {

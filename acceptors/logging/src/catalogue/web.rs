@@ -31,4 +31,8 @@ subject! {
         meaning: "`management.xml` is missing, or it or `jolokia-access.xml` cannot be read. Jolokia and the console deny \
             every request. The broker serves its clients, metrics and health checks.",
         action: "Correct the file that the line names, and restart the broker.";
+    LOGINS_THROTTLED = HIND2205, Warn,
+        meaning: "A client of the console or Jolokia has sent too many wrong passwords. Its further attempts get status 429 \
+            and are not checked, except for one every few seconds.",
+        action: "Correct the password of the client that the line names, or block its address if it is guessing.";
 }

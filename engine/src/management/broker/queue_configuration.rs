@@ -12,7 +12,9 @@ use hind_model::json::Json;
 
 use crate::failure::Failure;
 use crate::management::operation::Arguments;
+use crate::management::queue::is_auto_delete;
 use crate::queue::Queue;
+use crate::state::State;
 
 /// A requested queue configuration. An unset field takes its value from the address settings, or is unchanged in an update.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -235,7 +237,7 @@ pub(super) fn describe(queue: &Queue) -> String {
 }
 
 /// A queue as a JSON object, in the order of Artemis's `QueueConfiguration`. Two members repeat the request.
-pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Json {
+pub(super) fn to_json(state: &State, queue: &Queue, creates_address: bool, is_fqqn: bool) -> Json {
     let options = queue.options();
     let or_none = |number: Option<u64>| number.map_or(Json::Number(-1), Into::into);
     let millis = |delay: Option<Duration>| {
@@ -283,7 +285,7 @@ pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Js
             millis(options.delay_before_dispatch),
         ),
         ("consumer-priority", 0.into()),
-        ("auto-delete", options.auto_delete.unwrap_or(false).into()),
+        ("auto-delete", is_auto_delete(state, queue).into()),
         (
             "auto-delete-delay",
             options

@@ -139,7 +139,13 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
         let creates_address =
             config.may_create_address(&call.router.cx.settings_for(&config.address()));
-        let shown = to_json(call.update(config)?, creates_address, false);
+        let id = call.update(config)?.id();
+        let shown = to_json(
+            &call.router.cx.state,
+            call.queue(id)?,
+            creates_address,
+            false,
+        );
         Ok(shown.to_string().into())
     }),
     overload("updateQueue", 12, |call, (), with| {
@@ -179,10 +185,11 @@ impl Call<'_, '_> {
     fn create_from_json(&mut self, with: Arguments<'_>) -> Outcome {
         let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
         let id = self.create(&config, with.flag(1) == Some(true))?;
-        let queue = self.router.cx.state.queues.get(id);
+        let state = &self.router.cx.state;
+        let queue = state.queues.get(id);
         let creates_address =
             config.may_create_address(&self.router.cx.settings_for(&config.address()));
-        let shown = queue.map(|queue| to_json(queue, creates_address, config.is_fqqn));
+        let shown = queue.map(|queue| to_json(state, queue, creates_address, config.is_fqqn));
         Ok(shown.map(|it| it.to_string()).into())
     }
 

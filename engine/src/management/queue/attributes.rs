@@ -8,16 +8,13 @@ use hind_model::json::Json;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
 use crate::routing::retroactive::is_retroactive;
+use crate::state::State;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getAddress", |of| (of.at.address_name()).into()),
     get("isAutoDelete", |of| {
-        let options = of.at.options();
-        options
-            .auto_delete
-            .unwrap_or(of.at.record().auto_created)
-            .into()
+        is_auto_delete(&of.cx.state, of.at).into()
     }),
     get("isConfigurationManaged", |of| of.at.is_configured().into()),
     get("getConsumerCount", |of| of.at.consumers().len().into()),
@@ -135,6 +132,17 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
 
 const fn get(getter: &'static str, read: fn(Look<'_, Queue>) -> Json) -> Attribute<Queue> {
     Attribute { getter, read }
+}
+
+/// The queue's own option, or else the setting of its address.
+pub(in crate::management) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
+    queue.options().auto_delete.unwrap_or_else(|| {
+        let address = state.addresses.get(queue.address_id());
+        address.is_some_and(|address| match queue.record().auto_created {
+            true => address.settings.auto_delete_queues,
+            false => address.settings.auto_delete_created_queues,
+        })
+    })
 }
 
 /// -1 where there is no number.
