@@ -13,6 +13,7 @@ use http::{HeaderValue, Method, StatusCode};
 
 use crate::access::{Access, Guarded};
 use crate::broker::{Broker, Management};
+use crate::console::download::Downloads;
 use crate::console::{self, Console, Visit};
 use crate::health::{self, Probe};
 use crate::host::Arrival;
@@ -41,7 +42,7 @@ pub struct SiteOptions {
 pub struct Site {
     broker: Arc<dyn Broker>,
     /// The same broker for the requests of users.
-    guarded: Guarded,
+    guarded: Arc<Guarded>,
     jolokia: Jolokia,
     monitor: Arc<dyn Monitor>,
     metrics: Metrics,
@@ -49,6 +50,7 @@ pub struct Site {
     root_redirect: Option<String>,
     strict_transport: Option<HeaderValue>,
     console: Console,
+    downloads: Downloads,
 }
 
 impl std::fmt::Debug for Site {
@@ -74,7 +76,7 @@ impl Site {
     /// A site without sessions.
     pub fn new(options: SiteOptions, broker: Arc<dyn Broker>, monitor: Arc<dyn Monitor>) -> Self {
         Self {
-            guarded: Guarded::new(Arc::clone(&broker), Arc::clone(&options.access)),
+            guarded: Guarded::new(Arc::clone(&broker), Arc::clone(&options.access)).into(),
             jolokia: Jolokia::new(options.access, options.memory_max),
             broker,
             monitor,
@@ -83,6 +85,7 @@ impl Site {
             root_redirect: options.root_redirect,
             strict_transport: options.strict_transport.and_then(|it| it.try_into().ok()),
             console: Console::default(),
+            downloads: Downloads::default(),
         }
     }
 
@@ -137,7 +140,7 @@ impl Site {
     }
 
     fn guarded<'a>(&'a self, caller: &'a Caller) -> Management<'a> {
-        let broker = &self.guarded;
+        let broker = &*self.guarded;
         Management { broker, caller }
     }
 
@@ -201,9 +204,10 @@ impl Site {
             base,
             status,
         };
-        self.console
-            .handle(self.guarded(&caller), request, path, &visit)
-            .await
+        let management = self.guarded(&caller);
+        let response = self.console.handle(management, request, path, &visit).await;
+        self.downloads
+            .attach(response, self.guarded.clone(), caller)
     }
 }
 

@@ -29,6 +29,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::download::Downloaded;
 use super::logins::Client;
 use super::progress::{Connections, Observed, Phase, Progress};
 use super::request_log::RequestLogger;
@@ -43,6 +44,8 @@ const TOO_MANY: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\
 /// would lose the response.
 const LINGER: Duration = Duration::from_secs(1);
 const HANDSHAKE_LINES_PER_MINUTE: u32 = 5;
+
+type ResponseBody = Either<Full<Bytes>, Either<Streamed, Downloaded>>;
 
 /// What all bindings share.
 pub(super) struct Shared {
@@ -187,7 +190,7 @@ impl Connection {
     async fn respond(
         self: Arc<Self>,
         request: http::Request<Incoming>,
-    ) -> Result<http::Response<Either<Full<Bytes>, Streamed>>, Infallible> {
+    ) -> Result<http::Response<ResponseBody>, Infallible> {
         let shared = &self.endpoint.shared;
         let (head, incoming) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
@@ -208,7 +211,8 @@ impl Connection {
             }
         };
         shared.site.add_headers(&mut response);
-        let streamed = Streamed::take(&request, &mut response);
+        let streamed = Streamed::take(&request, &mut response).map(Either::Left);
+        let streamed = streamed.or_else(|| Downloaded::take(&mut response).map(Either::Right));
         compression::compress(&request, &mut response).await;
         if let Some(log) = &shared.request_log {
             log.record(self.client.remote.ip(), &request, &response);

@@ -10,6 +10,7 @@ mod body;
 mod compression;
 mod connection;
 mod control;
+mod download;
 mod listener;
 mod logins;
 mod progress;

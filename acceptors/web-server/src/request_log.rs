@@ -63,7 +63,13 @@ impl RequestLogger {
             now.strftime("%d/%b/%Y:%H:%M:%S +0000"),
             quoted(target.as_bytes()),
         );
-        let (status, length) = (response.status().as_u16(), response.body().len());
+        // A download states its length, and has no body yet.
+        let stated = response.headers().get(http::header::CONTENT_LENGTH);
+        let stated = stated.and_then(|it| it.to_str().ok()?.parse().ok());
+        let (status, length) = (
+            response.status().as_u16(),
+            stated.unwrap_or(response.body().len()),
+        );
         let mut line = format!("{remote} - - [{time}] {target} {status} {length}");
         for name in [REFERER, USER_AGENT]
             .iter()

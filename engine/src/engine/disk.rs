@@ -55,7 +55,9 @@ impl Engine {
 
     /// Handles the completion of a request for the body of a large message.
     pub fn large_completed(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
-        self.large.handle_completion(&mut self.cx, completion, turn);
+        if let Some(read) = self.large.handle_completion(&mut self.cx, completion, turn) {
+            self.management.body_read(read);
+        }
     }
 
     /// Passes a page chunk to the browsers, bulk operation and queues that wait for it.

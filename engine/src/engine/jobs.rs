@@ -229,6 +229,7 @@ const JOBS: &[Job] = &[
                 &mut router!(engine),
                 &engine.flow,
                 &mut engine.depager,
+                &mut engine.large,
                 turn,
             )
         },

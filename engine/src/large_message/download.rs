@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_model::command::{DownloadCommand, DownloadOpen};
 use hind_model::event::Event;
-use hind_model::id::{ConnectionId, ConsumerId, DownloadId, LargeId, MessageId};
+use hind_model::id::{ConnectionId, ConsumerId, DownloadId, LargeId, MessageId, Ticket};
 use hind_model::message::LargeBody;
 use hind_model::protocol::InflationFailure;
 
@@ -14,7 +14,7 @@ use super::LargeMessages;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::session::transfer::Download;
-use crate::storage::large_message::Chunks;
+use crate::storage::large_message::{Chunks, Span};
 use crate::storage::request::{LargeRequest, Request};
 use crate::turn::Turn;
 
@@ -23,9 +23,37 @@ use crate::turn::Turn;
 pub(super) struct Read {
     body: LargeBody,
     chunk: u64,
-    to: (ConnectionId, DownloadId),
-    /// Whether the read only verifies the end of the file before any of the body is sent.
-    probe: bool,
+    reader: Reader,
+}
+
+/// What a chunk is read for.
+#[derive(Clone, Copy, Debug)]
+enum Reader {
+    Download(ConnectionId, DownloadId),
+    /// Verifies the end of the file before any of the body is sent.
+    Probe(ConnectionId, DownloadId),
+    /// Management wants the chunk without this many bytes at its start.
+    Management(Ticket, usize),
+}
+
+/// The bytes that [`LargeMessages::inspect`] has read, or why it could not.
+pub(crate) type Inspected = (Ticket, Result<Bytes, String>);
+
+impl Read {
+    /// The body bytes of the chunk, if it verifies.
+    fn open(self, bytes: Bytes) -> Result<Bytes, String> {
+        let Span {
+            offset,
+            length: wanted,
+        } = Chunks(self.body).span(self.chunk);
+        let length = bytes.len();
+        Chunks(self.body)
+            .open(self.chunk, bytes)
+            .ok_or_else(|| match length == wanted as usize {
+                true => format!("the checksum of the {wanted} bytes at {offset} is wrong"),
+                false => format!("{length} of the {wanted} bytes at {offset} are there"),
+            })
+    }
 }
 
 impl LargeMessages {
@@ -105,7 +133,7 @@ impl LargeMessages {
         client.downloads.insert(id, download);
         cx.state.large.acquire(open.body.id);
         let last = Chunks(open.body).count() - 1;
-        self.read_body_chunk(open.body, last, (from, id), true, turn);
+        self.read_body_chunk(open.body, last, Reader::Probe(from, id), turn);
     }
 
     /// Reads the next window. If the client is at its limit of downloads, the read waits until one ends, because
@@ -135,24 +163,37 @@ impl LargeMessages {
         if download.next < Chunks(download.body).count() {
             let (body, chunk) = (download.body, download.next);
             download.next += 1;
-            self.read_body_chunk(body, chunk, (from, id), false, turn);
+            self.read_body_chunk(body, chunk, Reader::Download(from, id), turn);
         }
+    }
+
+    /// Reads a referenced body from `offset`, which is within it, to the end of that chunk. Unlike a delivery, a read that
+    /// fails removes no message.
+    pub(crate) fn inspect(
+        &mut self,
+        cx: &mut Context,
+        body: LargeBody,
+        offset: u64,
+        ticket: Ticket,
+        turn: &mut Turn<'_>,
+    ) {
+        cx.state.large.acquire(body.id);
+        let (chunk, skipped) = Chunks::locate(offset);
+        self.read_body_chunk(body, chunk, Reader::Management(ticket, skipped), turn);
     }
 
     fn read_body_chunk(
         &mut self,
         body: LargeBody,
         chunk: u64,
-        to: (ConnectionId, DownloadId),
-        probe: bool,
+        reader: Reader,
         turn: &mut Turn<'_>,
     ) {
         let span = Chunks(body).span(chunk);
         self.reads.push_back(Read {
             body,
             chunk,
-            to,
-            probe,
+            reader,
         });
         turn.storage.ask(Request::Large(LargeRequest::Read {
             body: body.id,
@@ -169,31 +210,23 @@ impl LargeMessages {
         offset: u64,
         read: Result<Bytes, String>,
         turn: &mut Turn<'_>,
-    ) {
-        let oldest = self.reads.iter().position(|it| it.body.id == body);
-        let Some(of) = oldest.and_then(|at| self.reads.remove(at)) else {
-            return;
-        };
+    ) -> Option<Inspected> {
+        let oldest = self.reads.iter().position(|it| it.body.id == body)?;
+        let of = self.reads.remove(oldest)?;
         let span = Chunks(of.body).span(of.chunk);
         assert_eq!((of.body.id, span.offset), (body, offset), "in order");
-        let (from, id) = of.to;
-        let client = cx.clients.get(from);
-        if client.is_none_or(|client| !client.downloads.contains_key(&id)) {
-            return;
-        }
-        let opened = read.and_then(|bytes| {
-            let length = bytes.len();
-            Chunks(of.body).open(of.chunk, bytes).ok_or_else(|| {
-                let wanted = span.length;
-                match length == wanted as usize {
-                    true => format!("the checksum of the {wanted} bytes at {offset} is wrong"),
-                    false => format!("{length} of the {wanted} bytes at {offset} are there"),
-                }
-            })
-        });
-        match opened {
+        let opened = || read.and_then(|bytes| of.open(bytes));
+        let (from, id) = match of.reader {
+            Reader::Download(from, id) | Reader::Probe(from, id) => (from, id),
+            Reader::Management(ticket, skipped) => {
+                cx.state.large.release(body);
+                return Some((ticket, opened().map(|bytes| bytes.slice(skipped..))));
+            }
+        };
+        cx.clients.get(from)?.downloads.get(&id)?;
+        match opened() {
             Err(why) => self.lose_body(cx, body, &why, turn),
-            Ok(_) if of.probe => {}
+            Ok(_) if matches!(of.reader, Reader::Probe(..)) => {}
             Ok(window) => {
                 turn.events.push((from, Event::Window(id, window)));
                 if of.chunk + 1 == Chunks(of.body).count() {
@@ -201,6 +234,7 @@ impl LargeMessages {
                 }
             }
         }
+        None
     }
 
     /// Ends a download, and starts one that was waiting.

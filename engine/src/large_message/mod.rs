@@ -25,6 +25,8 @@ use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use crate::turn::Turn;
 use download::Read;
 
+pub(crate) use download::Inspected;
+
 pub use crate::body_references::References;
 pub use crate::session::transfer::{Download, Upload};
 
@@ -47,13 +49,13 @@ impl LargeMessages {
         self.unwritten
     }
 
-    /// Handles a disk completion for a large body.
+    /// Handles a disk completion for a large body. Returns the result of a read that management has asked for.
     pub(crate) fn handle_completion(
         &mut self,
         cx: &mut Context,
         completion: LargeCompletion,
         turn: &mut Turn<'_>,
-    ) {
+    ) -> Option<Inspected> {
         match completion {
             LargeCompletion::Files(files) => self.large_files_found(&cx.state, &files, turn),
             LargeCompletion::Appended(body, length) => self.appended(cx, body, length, turn),
@@ -62,9 +64,9 @@ impl LargeMessages {
                 body,
                 offset,
                 bytes,
-            } => self.chunk_read(cx, body, offset, Ok(bytes), turn),
+            } => return self.chunk_read(cx, body, offset, Ok(bytes), turn),
             LargeCompletion::Unreadable { body, offset, why } => {
-                self.chunk_read(cx, body, offset, Err(why), turn);
+                return self.chunk_read(cx, body, offset, Err(why), turn);
             }
             LargeCompletion::SetAside(_, file) => {
                 if !file.is_empty() {
@@ -72,6 +74,7 @@ impl LargeMessages {
                 }
             }
         }
+        None
     }
 
     /// Deletes unreferenced files, which a crash has left behind. A missing file is noticed when it is read, where a

@@ -3,13 +3,15 @@
 //!
 //! The messages in memory come first, then those in [`pages`]. Messages that a consumer holds are left alone.
 
+mod body_part;
 mod change;
 mod listing;
+mod origins;
 mod pages;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::json::Json;
-use hind_model::message::Message;
+use hind_model::message::{LargeBody, Message};
 use hind_model::ordered::OrderedSet;
 
 use super::operation::{Call, Outcome};
@@ -18,6 +20,7 @@ use super::request::Reply;
 use super::{Management, reply_waits, send_reply};
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
+use crate::large_message::LargeMessages;
 use crate::paging::Depager;
 use crate::queue::listing::ListPosition;
 use crate::queue::page_cursor::Place;
@@ -27,6 +30,7 @@ use crate::turn::Turn;
 use change::end_change;
 use pages::has_paged_backlog;
 
+pub(super) use body_part::{BodyPart, BodyReads};
 pub(super) use change::{Action, Change};
 pub(super) use listing::{Form, Listing};
 
@@ -84,6 +88,17 @@ impl BulkOperation {
                 Task::Change(change) => change.is_done(),
                 Task::List(listing) => listing.is_done(),
             }
+    }
+
+    /// The message whose file must be read before the result is known, with its body and the offset.
+    fn wanted_read(&self) -> Option<(MessageId, LargeBody, u64)> {
+        let Task::List(listing) = &self.task else {
+            return None;
+        };
+        match *listing.body_part()? {
+            BodyPart::InFile(body, offset) => Some((listing.only?, body, offset)),
+            _ => None,
+        }
     }
 
     /// Visits the next portion of the messages in memory.
@@ -185,7 +200,9 @@ impl Call<'_, '_> {
             None => bulk.scan_memory(&mut self.router, self.flow, self.turn),
         }
         let has_seen_memory = !matches!(bulk.step, Step::Memory(_));
-        if bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx.state, queue) {
+        let has_ended =
+            bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx.state, queue);
+        if has_ended && bulk.wanted_read().is_none() {
             let (outcome, is_truncated) =
                 finish_bulk_operation(&self.router.cx.state, bulk, self.turn);
             self.is_truncated = is_truncated;
@@ -206,6 +223,7 @@ impl Management {
         router: &mut Router<'_>,
         flow: &FlowControl,
         depager: &mut Depager,
+        large: &mut LargeMessages,
         turn: &mut Turn<'_>,
     ) {
         let Some(mut pending) = self.bulk_operations.pop_front() else {
@@ -229,6 +247,9 @@ impl Management {
             self.bulk_operations.push_back(pending);
             return;
         }
+        let Some(pending) = self.body_reads.start(router.cx, large, pending, turn) else {
+            return;
+        };
         let from = pending.bulk.from;
         let (outcome, is_truncated) = finish_bulk_operation(&router.cx.state, pending.bulk, turn);
         if reply_waits(&router.cx.gate, pending.is_change) {
@@ -250,7 +271,7 @@ fn finish_bulk_operation(
         Task::Change(change) => (end_change(state, bulk.queue, change, turn), false),
         Task::List(listing) => {
             let is_truncated = listing.is_truncated();
-            (Ok(listing.result(turn.now.wall)), is_truncated)
+            (listing.result(turn.now.wall), is_truncated)
         }
     }
 }

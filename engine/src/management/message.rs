@@ -4,6 +4,8 @@
 use hind_model::json::Json;
 use hind_model::message::{Body, Kind, Message, Value};
 
+use super::amqp_body::{self, AmqpBody};
+
 /// A message as `listMessages` shows it: its properties and headers. Long texts are cut after `limit` characters.
 pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
     let properties = message.all_properties();
@@ -36,16 +38,7 @@ pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
 /// A message as `browse` shows it, with its body. Artemis sends serialised Java objects; this is the JSON form that its console
 /// gets over HTTP.
 pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>) -> Json {
-    let body = match (&message.body, message.kind) {
-        (Body::Inline(_), Kind::Text) if message.is_compressed() => ("text", "[compressed]".into()),
-        (Body::Large(_), Kind::Text) => ("text", "[large message]".into()),
-        (Body::Large(_), _) => ("body", Json::List(Vec::new())),
-        (Body::Inline(bytes), Kind::Text) => {
-            let text = String::from_utf8_lossy(bytes);
-            ("text", shown(Value::Text(&text), limit))
-        }
-        (Body::Inline(bytes), _) => ("body", shown(Value::Bytes(bytes), limit)),
-    };
+    let kind = AmqpBody::of(message).and_then(AmqpBody::compound_kind);
     let user_id = user_id(message);
     let protocol = message.original.as_ref().map_or("CORE", |_| "AMQP");
     let properties = message.all_properties();
@@ -55,7 +48,7 @@ pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>)
         ("messageID", message.id.to_string().into()),
         ("userID", user_id.to_word().into()),
         ("address", (&message.address).into()),
-        ("type", (message.kind as u8).into()),
+        ("type", (kind.unwrap_or(message.kind) as u8).into()),
         ("durable", message.durable.into()),
         ("expiration", message.expiration.into()),
         ("timestamp", message.timestamp.into()),
@@ -65,8 +58,12 @@ pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>)
         ("persistentSize", message.whole_size().into()),
         ("protocol", protocol.into()),
         ("PropertiesText", shown(Value::Text(&properties), limit)),
-        body,
     ];
+    members.extend(text(message, limit).map(|text| ("text", text)));
+    if message.kind != Kind::Text {
+        let bytes = message.body.inline().map_or(&[][..], |bytes| bytes);
+        members.push(("body", shown(Value::Bytes(bytes), limit)));
+    }
     for (name, is_of) in TYPES {
         let of_type = message.all_properties().filter(|(_, value)| is_of(value));
         let of_type: Vec<_> = of_type
@@ -76,6 +73,21 @@ pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>)
         members.push((name, group.into()));
     }
     Json::object(members)
+}
+
+/// The member `text`. As in Artemis, every AMQP message has it, and of the others only text messages.
+fn text(message: &Message, limit: Option<u32>) -> Option<Json> {
+    let is_amqp = message.original.is_some();
+    if is_amqp && let Some(text) = amqp_body::to_text(message, limit) {
+        return Some(text.into());
+    }
+    Some(match &message.body {
+        Body::Large(_) if is_amqp => "... Large message ...".into(),
+        _ if message.kind != Kind::Text => return None,
+        Body::Large(_) => "[large message]".into(),
+        Body::Inline(_) if message.is_compressed() => "[compressed]".into(),
+        Body::Inline(bytes) => shown(Value::Text(&String::from_utf8_lossy(bytes)), limit),
+    })
 }
 
 /// Whether a value is of a type.

@@ -11,6 +11,7 @@ mod acceptor;
 mod address;
 #[cfg(test)]
 mod agreement;
+mod amqp_body;
 mod audit;
 mod bridge;
 mod broadcast_group;
@@ -119,6 +120,7 @@ pub(crate) struct Management {
     queries: query::Queries,
     /// Bulk operations that wait for a page read, by page and offset.
     awaiting_read: OrderedMap<(PageId, u64), Vec<Pending>>,
+    body_reads: bulk_operation::BodyReads,
 }
 
 impl Management {
@@ -136,7 +138,8 @@ impl Management {
 
     /// How many bulk operations have started and not ended.
     fn bulk_operations_in_progress(&self) -> usize {
-        self.bulk_operations.len() + self.awaiting_read.values().map(Vec::len).sum::<usize>()
+        let awaiting_read = self.awaiting_read.values().map(Vec::len).sum::<usize>();
+        self.bulk_operations.len() + awaiting_read + self.body_reads.in_progress()
     }
 }
 

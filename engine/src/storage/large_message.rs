@@ -33,6 +33,11 @@ impl Chunks {
         self.0.size.div_ceil(HELD as u64)
     }
 
+    /// The number of the chunk that holds the body's byte at `offset`, and the body bytes before it in that chunk.
+    pub(crate) fn locate(offset: u64) -> (u64, usize) {
+        (offset / HELD as u64, (offset % HELD as u64) as usize)
+    }
+
     /// The span of the chunk with that number (from 0).
     ///
     /// # Panics

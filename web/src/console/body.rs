@@ -3,30 +3,90 @@
 
 use std::fmt::Write;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use hind_model::management::{Fault, Resource};
 
+use super::content::{Content, Format, Layout};
 use super::record::Record;
-use super::text;
+use super::{text, typed_body};
+use crate::broker::Management;
 
+/// The bytes of content that a message's page shows, and that a row of a list decodes.
+const SHOWN_MAX: usize = 64 * 1_024;
+const PREVIEW_MAX: usize = 512;
+/// The parts that are read for a page. A compressed body may yield nothing for long.
+const PARTS_MAX: usize = 4;
 /// JSON is not indented deeper than this, so that the result stays proportional to the body.
 const INDENT_MAX: usize = 16;
 
-/// The beginning of a body.
+/// The beginning of a body's [content](super::content).
 #[derive(Debug)]
 pub struct Body {
     bytes: Vec<u8>,
-    /// The size of the whole body.
-    size: u64,
+    format: Format,
+    is_cut: bool,
 }
 
 impl Body {
-    /// The body of a result of `browseMessage` or `browseMessages`.
+    /// What a result of `browseMessage` or `browseMessages` includes of the body. A damaged one appears as it is stored.
     pub fn of(message: &Record) -> Self {
-        Self {
-            bytes: STANDARD.decode(message.text("body")).unwrap_or_default(),
-            size: message.number("bodySize"),
+        let decode = |layout: Layout| {
+            let mut content = Content::begun(message, layout);
+            let bytes = content.decode().ok()?.to_vec();
+            Some(Self::cut(bytes, layout, &content, PREVIEW_MAX))
+        };
+        let layout = Layout::of(message);
+        let body = decode(layout).or_else(|| decode(layout.stored()));
+        body.expect("only inflating can fail")
+    }
+
+    /// What a message's page shows. A large or compressed body is read from the broker.
+    ///
+    /// # Errors
+    /// As [`Content::next`].
+    pub async fn read(
+        management: Management<'_>,
+        queue: &Resource,
+        message: &Record,
+        layout: Layout,
+    ) -> Result<Self, Fault> {
+        let mut content = Content::begun(message, layout);
+        let mut bytes = Vec::new();
+        for _ in 0..PARTS_MAX {
+            match content.next(management, queue).await? {
+                Some(part) => bytes.extend_from_slice(&part),
+                None => break,
+            }
+            if bytes.len() >= SHOWN_MAX {
+                break;
+            }
         }
+        Ok(Self::cut(bytes, layout, &content, SHOWN_MAX))
+    }
+
+    fn cut(mut bytes: Vec<u8>, layout: Layout, content: &Content, limit: usize) -> Self {
+        let is_cut = !content.is_at_end() || bytes.len() > limit;
+        bytes.truncate(limit);
+        Self {
+            bytes,
+            format: layout.format,
+            is_cut,
+        }
+    }
+
+    /// A map, stream or AMQP value in the notation of JSON, and whether that is all of it.
+    fn typed(&self) -> Option<(String, bool)> {
+        let (mut json, is_whole) = typed_body::to_json(self.format, &self.bytes)?;
+        // A stream has no length, so a cut between two values looks like its end.
+        if is_whole && self.is_cut {
+            json.truncate(json.strip_suffix(']').unwrap_or(&json).len());
+            json.push('…');
+        }
+        Some((json, is_whole))
+    }
+
+    /// Whether a typed body has bytes that its JSON does not show, although they are known.
+    pub fn is_partly_decoded(&self) -> bool {
+        !self.is_cut && self.typed().is_some_and(|(_, is_whole)| !is_whole)
     }
 
     /// The bytes that are known.
@@ -36,7 +96,7 @@ impl Body {
 
     /// Whether the body is longer than what is known.
     pub fn is_cut(&self) -> bool {
-        self.known() < self.size
+        self.is_cut
     }
 
     /// The text, if it is UTF-8 and does not look like binary data. The cut may have split the last character.
@@ -58,11 +118,13 @@ impl Body {
 
     /// One line for a table.
     pub fn preview(&self) -> String {
-        let more = if self.is_cut() && self.known() > 0 {
-            "…"
-        } else {
-            ""
-        };
+        if self.bytes.is_empty() {
+            return String::new();
+        }
+        if let Some((json, _)) = self.typed() {
+            return text::line(&json, 100);
+        }
+        let more = if self.is_cut { "…" } else { "" };
         match self.text() {
             Some(text) => text::line(
                 &(Vec::from_iter(text.split_whitespace()).join(" ") + more),
@@ -75,39 +137,18 @@ impl Body {
         }
     }
 
-    /// The indented text, if it is a JSON object or array. Only white space changes: parsing and writing it would round numbers
-    /// and drop repeated keys.
+    /// The indented text, if the body is typed or is a JSON object or array.
     pub fn json(&self) -> Option<String> {
+        if let Some((json, _)) = self.typed() {
+            return Some(indented(&json));
+        }
         let json = self.text()?.trim();
-        if !json.starts_with(['{', '[']) || serde_json::from_str::<serde_json::Value>(json).is_err()
-        {
-            return None;
-        }
-        let (mut shown, mut depth) = (String::new(), 0);
-        let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
-        for character in json.chars() {
-            if in_string {
-                in_string = is_escaped || character != '"';
-                is_escaped = !is_escaped && character == '\\';
-            } else if character.is_whitespace() {
-                continue;
-            } else {
-                let (has_opened, closes) = (
-                    matches!(previous, '{' | '['),
-                    matches!(character, '}' | ']'),
-                );
-                depth = depth + usize::from(has_opened) - usize::from(closes);
-                if has_opened != closes || previous == ',' {
-                    shown.push('\n');
-                    shown.push_str(&"  ".repeat(depth.min(INDENT_MAX)));
-                } else if previous == ':' {
-                    shown.push(' ');
-                }
-                (in_string, previous) = (character == '"', character);
-            }
-            shown.push(character);
-        }
-        Some(text::block(&shown))
+        let is_json = json.starts_with(['{', '['])
+            && match serde_json::from_str::<serde_json::Value>(json) {
+                Ok(_) => true,
+                Err(error) => error.is_eof() && self.is_cut,
+            };
+        is_json.then(|| indented(json))
     }
 
     /// Offsets, bytes and their ASCII characters.
@@ -130,6 +171,35 @@ impl Body {
     }
 }
 
+/// Changes only white space: parsing and writing the text would round numbers and drop repeated keys.
+fn indented(json: &str) -> String {
+    let (mut shown, mut depth) = (String::new(), 0);
+    let (mut in_string, mut is_escaped, mut previous) = (false, false, ' ');
+    for character in json.chars() {
+        if in_string {
+            in_string = is_escaped || character != '"';
+            is_escaped = !is_escaped && character == '\\';
+        } else if character.is_whitespace() {
+            continue;
+        } else {
+            let (has_opened, closes) = (
+                matches!(previous, '{' | '['),
+                matches!(character, '}' | ']'),
+            );
+            depth = depth + usize::from(has_opened) - usize::from(closes);
+            if has_opened != closes || previous == ',' {
+                shown.push('\n');
+                shown.push_str(&"  ".repeat(depth.min(INDENT_MAX)));
+            } else if previous == ':' {
+                shown.push(' ');
+            }
+            (in_string, previous) = (character == '"', character);
+        }
+        shown.push(character);
+    }
+    text::block(&shown)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -137,7 +207,8 @@ mod tests {
     fn whole(bytes: &[u8]) -> Body {
         Body {
             bytes: bytes.to_vec(),
-            size: bytes.len() as u64,
+            format: Format::Bytes,
+            is_cut: false,
         }
     }
 
@@ -155,7 +226,7 @@ mod tests {
     fn a_character_split_by_the_cut_does_not_make_text_binary() {
         let mut body = whole(&"aä".as_bytes()[..2]);
         assert_eq!((body.text(), body.preview().as_str()), (None, "61 c3"));
-        body.size = 3;
+        body.is_cut = true;
         assert_eq!((body.text(), body.preview().as_str()), (Some("a"), "a…"));
     }
 

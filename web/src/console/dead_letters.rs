@@ -19,6 +19,27 @@ use super::widget::{Link, Notice};
 /// The queues that are examined, the longest first.
 const QUEUES_MAX: usize = 20;
 
+/// The broker's reasons: the value, a phrase for a table, and the cause.
+const REASONS: [(&str, &str, &str); 5] = [
+    (
+        "attempts",
+        "too many attempts",
+        "its delivery failed max-delivery-attempts times",
+    ),
+    ("rejected", "rejected", "a consumer rejected it"),
+    (
+        "unroutable",
+        "unroutable",
+        "no queue took it, and send-to-dla-on-no-route is set",
+    ),
+    (
+        "operator",
+        "by an operator",
+        "a management operation sent it to the dead letter address",
+    ),
+    ("expired", "expired", "it expired"),
+];
+
 /// The page. It is not live, because it examines messages.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let queues = holding_queues(cx).await?;
@@ -94,6 +115,8 @@ async fn origins(cx: &Context<'_>, queue: &Resource, total: u64) -> Result<Table
         headings: vec![
             Heading::fixed("Came from", false),
             Heading::fixed("Messages", true),
+            Heading::fixed("Reason", false),
+            Heading::fixed("Latest", false),
             Heading::default(),
         ],
         rows: counts.iter().map(|origin| row(cx, queue, origin)).collect(),
@@ -108,10 +131,17 @@ fn row(cx: &Context<'_>, queue: &Resource, origin: &Record) -> Vec<Cell> {
         origin.text("originalQueue"),
         Cell::count(origin.number("count")),
     );
+    let latest = Cell::plain(text::time(origin.number("lastDeadTime"))).styled("minor");
     if name.is_empty() {
+        let label = match origin.list("reasons").is_empty() {
+            true => "sent here directly",
+            false => "no queue",
+        };
         return vec![
-            Cell::plain("sent here directly").styled("minor"),
+            Cell::plain(label).styled("minor"),
             count,
+            Cell::plain(reasons(origin)),
+            latest,
             Cell::buttons([]),
         ];
     }
@@ -132,6 +162,55 @@ fn row(cx: &Context<'_>, queue: &Resource, origin: &Record) -> Vec<Cell> {
     vec![
         Cell::name(&name).linked(cx.url_of("/queue", &name)),
         count,
+        Cell::plain(reasons(origin)),
+        latest,
         buttons,
     ]
+}
+
+/// The reasons of a group's messages, the most frequent first.
+fn reasons(origin: &Record) -> String {
+    let mut counts = Vec::from_iter(
+        origin
+            .list("reasons")
+            .iter()
+            .map(|it| (it.number("count"), reason(it))),
+    );
+    counts.sort_by_key(|(count, _)| Reverse(*count));
+    let known = counts.iter().map(|(count, _)| count).sum();
+    let unknown = origin.number("count").saturating_sub(known);
+    counts.extend((unknown > 0).then(|| (unknown, "not recorded".to_owned())));
+    if let [(_, only)] = &counts[..] {
+        return only.clone();
+    }
+    let counted = counts
+        .iter()
+        .map(|(count, reason)| format!("{reason} ({})", text::count(*count)));
+    Vec::from_iter(counted).join(", ")
+}
+
+/// The phrase for a record's `deadReason`. One that the broker does not use is shown as it is.
+pub fn reason(record: &Record) -> String {
+    let value = record.text("deadReason");
+    let known = REASONS.iter().find(|(own, ..)| *own == value);
+    known.map_or_else(|| text::name(&value), |(_, phrase, _)| (*phrase).to_owned())
+}
+
+/// Where a dead letter or an expired message came from, when and why. `None` if no reason is recorded.
+pub fn notice(message: &Record) -> Option<Notice> {
+    let value = Some(message.text("deadReason")).filter(|it| !it.is_empty())?;
+    let known = REASONS.iter().find(|(own, ..)| *own == value);
+    let cause = known.map_or_else(|| text::name(&value), |(.., cause)| (*cause).to_owned());
+    let name = |member| text::name(&message.text(member));
+    let origin = match (name("originalQueue"), name("originalAddress")) {
+        (queue, address) if queue.is_empty() => format!("address {address}"),
+        (queue, address) if queue == address => format!("queue {queue}"),
+        (queue, address) => format!("queue {queue} of address {address}"),
+    };
+    let when = match message.number("deadTime") {
+        0 => String::new(),
+        wall => format!(" on {}", text::time(wall)),
+    };
+    let text = format!("This message came from {origin}{when}. Reason: {cause}.");
+    Some(Notice::new("info", text))
 }

@@ -8,13 +8,14 @@ use hind_model::message::properties::ORIGINAL_QUEUE;
 use http::StatusCode;
 
 use super::body::Body;
+use super::content::{Format, Layout};
 use super::context::{Context, invalid};
 use super::page::Page;
 use super::parameters::Parameters;
 use super::record::Record;
 use super::table::{Cell, Heading, PAGE_SIZE, Search, Table};
 use super::widget::{Columns, Facts, Html, Link, Notice, Tag};
-use super::{queues, text};
+use super::{dead_letters, download, queues, text};
 
 /// The form that retries, moves or deletes messages.
 #[derive(Template, Debug)]
@@ -30,10 +31,11 @@ struct Actions<'a> {
     may_delete: bool,
 }
 
-#[derive(Template, Debug)]
+#[derive(Template, Default, Debug)]
 #[template(path = "body.html")]
 struct BodyView {
     formats: Vec<Link>,
+    downloads: Vec<Link>,
     notice: String,
     content: String,
 }
@@ -108,6 +110,13 @@ pub async fn list(cx: &Context<'_>) -> Result<Page, Fault> {
 }
 
 fn table(cx: &Context<'_>, queue: &Resource, messages: &[Record], is_selectable: bool) -> Table {
+    let has_origins = messages.iter().any(|it| !origin(it).is_empty());
+    let has_reasons = messages.iter().any(|it| !it.text("deadReason").is_empty());
+    // A second time would leave no room for the body.
+    let (time, time_label) = match has_reasons {
+        true => ("deadTime", "Dead since"),
+        false => ("timestamp", "Sent"),
+    };
     let row = |message: &Record| {
         let id = message.number("messageID");
         let url = cx.url(
@@ -117,35 +126,53 @@ fn table(cx: &Context<'_>, queue: &Resource, messages: &[Record], is_selectable:
         let tags = Tag::those([
             (message.number("deliveryCount") > 0, "delivered before", ""),
             (!message.flag("durable"), "not durable", ""),
+            (message.flag("large"), "large", ""),
         ]);
-        vec![
+        let mut cells = vec![
             Cell {
                 selects: is_selectable.then_some(id),
                 ..Cell::plain(id.to_string()).linked(url).tagged(tags)
             },
-            Cell::plain(text::time(message.number("timestamp"))).styled("minor"),
+            Cell::plain(text::time(message.number(time))).styled("minor"),
             Cell::plain(type_name(message)).styled("minor"),
             Cell::count(message.number("priority")),
             Cell::figure(text::bytes(message.number("bodySize"))),
-            Cell::plain(Body::of(message).preview()).styled("preview code"),
-        ]
+        ];
+        if has_origins {
+            cells.push(Cell::name(&origin(message)));
+        }
+        if has_reasons {
+            cells.push(Cell::plain(dead_letters::reason(message)));
+        }
+        cells.push(Cell::plain(Body::of(message).preview()).styled("preview code"));
+        cells
     };
-    let headings = ["ID", "Sent", "Type", "Priority", "Size", "Body"];
+    let mut headings = vec!["ID", time_label, "Type", "Priority", "Size"];
+    headings.extend(has_origins.then_some("Came from"));
+    headings.extend(has_reasons.then_some("Reason"));
+    headings.push("Body");
+    let heading = |label| Heading::fixed(label, matches!(label, "Priority" | "Size"));
     Table {
-        headings: headings
-            .map(|label| Heading::fixed(label, matches!(label, "Priority" | "Size")))
-            .into(),
+        headings: headings.into_iter().map(heading).collect(),
         rows: messages.iter().map(row).collect(),
         ..Table::default()
     }
 }
 
+/// The queue that a message came from, or the address if it has reached none.
+fn origin(message: &Record) -> String {
+    let queue = Some(message.text("originalQueue")).filter(|it| !it.is_empty());
+    queue.unwrap_or_else(|| message.text("originalAddress"))
+}
+
 fn type_name(message: &Record) -> &'static str {
     match message.number("type") {
+        3 | 4 if message.number("amqpBodySize") > 0 => "value",
         2 => "object",
         3 => "text",
         4 => "bytes",
         5 => "map",
+        6 if message.number("amqpBodySize") > 0 => "list",
         6 => "stream",
         _ => "plain",
     }
@@ -176,8 +203,8 @@ impl<'a> Actions<'a> {
     }
 }
 
-/// One message.
-pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
+/// The queue, the id and the message that a request names.
+pub async fn find(cx: &Context<'_>) -> Result<(Resource, u64, Record), Fault> {
     let queue = cx.subject(Kind::Queue).await?;
     let id = cx
         .parameters
@@ -188,13 +215,19 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
         .management
         .invoke(&queue, "browseMessage", vec![id.into()])
         .await?;
-    let messages = Record::items(&found);
-    let Some(message) = messages.first() else {
+    let Some(message) = Record::items(&found).pop() else {
         let text = format!(
             "Message {id} is not on the queue any more, or not among its first 100,000 messages."
         );
         return Err(Fault::new(Cause::NoResource, text));
     };
+    Ok((queue, id, message))
+}
+
+/// One message.
+pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
+    let (queue, id, message) = find(cx).await?;
+    let (messages, message) = (std::slice::from_ref(&message), &message);
     let mut page = Page::new("/queues", format!("Message {id}"));
     page.parent = Some(Link::new(
         text::name(&queue.name),
@@ -205,10 +238,13 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
         .clone()
         .with("id", &id.to_string())
         .with("return", &naming.encode());
-    if let Some(actions) = Actions::new(cx, &queue, &messages, &fixed) {
+    if let Some(notice) = dead_letters::notice(message) {
+        page.add(&notice);
+    }
+    if let Some(actions) = Actions::new(cx, &queue, messages, &fixed) {
         page.add(&actions);
     }
-    page.add(&body_view(cx, message));
+    page.add(&body_view(cx, &queue, message).await);
     page.add(&Columns {
         left: headers(message),
         right: properties(message),
@@ -216,46 +252,76 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     Ok(page)
 }
 
-fn body_view(cx: &Context<'_>, message: &Record) -> BodyView {
-    let body = Body::of(message);
-    let json = body.json();
-    let mut formats = vec![("text", "Text"), ("hex", "Hex")];
-    if json.is_some() {
-        formats.insert(0, ("json", "JSON"));
-    }
-    let is_text =
-        body.text().is_some() || type_name(message) == "text" && !message.flag("compressed");
-    let asked = formats
-        .iter()
-        .map(|(key, _)| *key)
-        .find(|key| *key == cx.parameters.get("format"));
-    let format = asked.unwrap_or(if is_text { formats[0].0 } else { "hex" });
-    let size = text::bytes(message.number("bodySize"));
-    let notice = match body.known() {
-        0 if message.flag("large") => {
-            format!("This is a large message. Its body of {size} is in a file, and is not shown.")
-        }
-        0 if body.is_cut() => {
-            "The body is hidden: management-message-attribute-size-limit is 0.".to_owned()
-        }
-        0 => "The body is empty.".to_owned(),
-        known if body.is_cut() => format!(
-            "The body is cut: this is the first {} of {size}.",
-            text::bytes(known)
-        ),
-        _ if message.flag("compressed") => "The producer has compressed the body.".to_owned(),
-        _ => String::new(),
+async fn body_view(cx: &Context<'_>, queue: &Resource, message: &Record) -> BodyView {
+    let with_notice = |notice: &str| BodyView {
+        notice: text::line(notice, 1_000),
+        ..BodyView::default()
     };
-    let choice =
-        |(key, label): (&str, &str)| cx.choice(label, "format", key).current(key == format);
-    BodyView {
-        formats: formats.into_iter().map(choice).collect(),
-        notice,
-        content: match format {
-            "json" => json.unwrap_or_default(),
-            "hex" => body.hex(),
-            _ => body.lossy_text(),
+    if message.flag("bodyHidden") {
+        return with_notice("The body is hidden: management-message-attribute-size-limit is 0.");
+    }
+    let layout = Layout::of(message);
+    let read = |layout| Body::read(cx.management, queue, message, layout);
+    let parameters = Parameters::naming(&queue.name).with("id", &message.text("messageID"));
+    let download = Link::new("Download", cx.url(download::PATH, &parameters));
+    let stored = cx.url(download::PATH, &parameters.with("stored", "true"));
+    let stored = layout
+        .is_compressed
+        .then(|| Link::new("Download compressed", stored));
+    match read(layout).await {
+        Ok(body) if body.known() == 0 && !body.is_cut() => with_notice("The body is empty."),
+        Ok(body) => BodyView {
+            downloads: [download].into_iter().chain(stored).collect(),
+            ..BodyView::of(cx, &body, layout)
         },
+        Err(fault) => BodyView {
+            downloads: stored.into_iter().collect(),
+            ..with_notice(&fault.message)
+        },
+    }
+}
+
+impl BodyView {
+    fn of(cx: &Context<'_>, body: &Body, layout: Layout) -> Self {
+        let json = body.json();
+        let is_typed = matches!(
+            layout.format,
+            Format::CoreMap | Format::CoreStream | Format::Amqp
+        );
+        let mut formats = Vec::from_iter(json.as_ref().map(|_| ("json", "JSON")));
+        formats.extend((!is_typed).then_some(("text", "Text")));
+        formats.push(("hex", "Hex"));
+        let is_readable = is_typed || body.text().is_some() || layout.format == Format::Text;
+        let mut keys = formats.iter().map(|(key, _)| *key);
+        let asked = keys.find(|key| *key == cx.parameters.get("format"));
+        let format = asked.unwrap_or(if is_readable { formats[0].0 } else { "hex" });
+        let known = text::bytes(body.known());
+        let notice = match (body.is_cut(), layout.size().map(text::bytes)) {
+            (true, Some(size)) => format!("The body is cut: this is the first {known} of {size}."),
+            (true, None) => {
+                format!("The body is cut: this is the first {known} after inflating it.")
+            }
+            _ if body.is_partly_decoded() => {
+                "The body is malformed, or has too many values to show. Hex has all of it."
+                    .to_owned()
+            }
+            (false, None) => {
+                "The producer has compressed the body. It is shown inflated.".to_owned()
+            }
+            (false, Some(_)) => String::new(),
+        };
+        let choice =
+            |(key, label): (&str, &str)| cx.choice(label, "format", key).current(key == format);
+        Self {
+            formats: formats.into_iter().map(choice).collect(),
+            downloads: Vec::new(),
+            notice,
+            content: match format {
+                "json" => json.unwrap_or_default(),
+                "hex" => body.hex(),
+                _ => body.lossy_text(),
+            },
+        }
     }
 }
 
@@ -267,7 +333,7 @@ fn headers(message: &Record) -> Html {
     };
     let facts = [
         ("Address", name("address")),
-        ("Came from", name("originalQueue")),
+        ("Came from", text::line(&origin(message), 1_000)),
         ("Producer's ID", name("userID")),
         ("Type", type_name(message).to_owned()),
         ("Size", text::bytes(message.number("bodySize"))),

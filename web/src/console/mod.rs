@@ -10,8 +10,11 @@ mod body;
 mod change;
 mod chart;
 mod clients;
+mod content;
 mod context;
 mod dead_letters;
+#[doc(hidden)]
+pub mod download;
 mod forms;
 mod history;
 mod list;
@@ -27,6 +30,7 @@ mod table;
 mod tests;
 mod text;
 mod topology;
+mod typed_body;
 mod widget;
 
 use std::collections::VecDeque;

@@ -35,7 +35,7 @@ const PROPERTIES: [(&str, &str); 8] = [
     ("StringProperties", "String"),
 ];
 
-/// The result of `browse`. One type serves all messages, so each has both `text` and `BodyPreview`; one of them is null.
+/// The result of `browse`. One type serves all messages, so each has both `text` and `BodyPreview`; either may be null.
 pub(super) fn browsed_messages() -> Json {
     let headers = HEADERS.map(|(name, class)| (name, simple(class)));
     let properties = PROPERTIES.map(|(name, class)| (name, table(class)));

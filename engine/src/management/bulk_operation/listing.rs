@@ -4,12 +4,14 @@
 use hind_model::id::MessageId;
 use hind_model::json::Json;
 use hind_model::message::Message;
-use hind_model::message::properties::ORIGINAL_QUEUE;
 use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
 
+use super::body_part::BodyPart;
+use super::origins::Origins;
 use crate::management::details::{Extent, to_details};
 use crate::management::message::{shown, to_composite, to_map};
+use crate::management::operation::Outcome;
 
 /// The shape of the result.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -22,6 +24,8 @@ pub(in crate::management) enum Form {
     Composites,
     /// A list as Hind's console shows it.
     Details(Extent),
+    /// A part of the first message's body.
+    Body(BodyPart),
     /// The first map as JSON text.
     First,
     /// The first map inside a list, as JSON text; an empty map if there is no message.
@@ -59,6 +63,7 @@ pub(in crate::management) struct Listing {
     filter: Option<Selector>,
     rows: Vec<Json>,
     counts: OrderedMap<String, u64>,
+    origins: Origins,
     is_truncated: bool,
 }
 
@@ -77,13 +82,31 @@ impl Listing {
             filter,
             rows: Vec::new(),
             counts: OrderedMap::new(),
+            origins: Origins::default(),
             is_truncated: false,
         }
     }
 
     /// No further message can change the result.
     pub fn is_done(&self) -> bool {
-        self.is_truncated || self.rows.len() >= self.rows_wanted
+        let is_found = |part: &BodyPart| !matches!(part, BodyPart::Sought(_));
+        self.is_truncated
+            || self.rows.len() >= self.rows_wanted
+            || self.body_part().is_some_and(is_found)
+    }
+
+    pub(super) fn body_part(&self) -> Option<&BodyPart> {
+        match &self.form {
+            Form::Body(part) => Some(part),
+            _ => None,
+        }
+    }
+
+    pub(super) fn body_part_mut(&mut self) -> Option<&mut BodyPart> {
+        match &mut self.form {
+            Form::Body(part) => Some(part),
+            _ => None,
+        }
     }
 
     /// A limit has kept messages from being examined or shown.
@@ -121,23 +144,19 @@ impl Listing {
 
     fn include(&mut self, message: &Message, attempts: u32) {
         let limit = self.value_size_max;
-        match &self.form {
+        match &mut self.form {
             Form::Count | Form::CountBy(None) => {
                 *self.counts.entry("null".into()).or_default() += 1
             }
             Form::CountBy(Some(property)) => {
-                let found = message.all_properties().find(|(name, _)| name == property);
+                let found = message
+                    .all_properties()
+                    .find(|(name, _)| *name == *property);
                 let value = found.map_or("null".into(), |(_, it)| shown(it, None).to_word());
                 *self.counts.entry(value).or_default() += 1;
             }
-            Form::CountByOrigin => {
-                let origin = message.properties.text(ORIGINAL_QUEUE).unwrap_or_default();
-                if let Some(count) = self.counts.get_mut(origin) {
-                    *count += 1;
-                } else if self.counts.len() < self.rows_max {
-                    self.counts.insert(origin.to_owned(), 1);
-                }
-            }
+            Form::CountByOrigin => self.origins.add(message, self.rows_max),
+            Form::Body(part) => part.found(message),
             Form::Details(extent) => self
                 .rows
                 .push(to_details(message, attempts, *extent, limit)),
@@ -148,9 +167,10 @@ impl Listing {
     }
 
     /// The result; `wall` is the time in ms since 1970.
-    pub fn result(mut self, wall: u64) -> Json {
+    pub fn result(mut self, wall: u64) -> Outcome {
         let text = |json: Json| Json::from(json.to_string());
-        match self.form {
+        Ok(match self.form {
+            Form::Body(part) => part.outcome()?,
             Form::Maps | Form::Composites | Form::Details(_) => Json::List(self.rows),
             Form::MapsAsText => text(Json::List(self.rows)),
             Form::First => text(self.rows.pop().into()),
@@ -161,17 +181,12 @@ impl Listing {
                 sent.map(|it| wall.saturating_sub(it.unsigned_abs())).into()
             }
             Form::Count => self.counts.values().sum::<u64>().into(),
-            Form::CountByOrigin => {
-                let row = |(origin, count): (String, u64)| {
-                    Json::object([("originalQueue", origin.into()), ("count", count.into())])
-                };
-                Json::List(self.counts.into_iter().map(row).collect())
-            }
+            Form::CountByOrigin => self.origins.into_json(),
             Form::CountBy(_) => {
                 let counts = self.counts.into_iter();
                 let counts = counts.map(|(value, count)| (value, count.into()));
                 text(Json::Object(counts.collect()))
             }
-        }
+        })
     }
 }

@@ -5,7 +5,7 @@
 use hind_model::id::{MessageId, QueueId};
 
 use crate::failure::Failure;
-use crate::management::bulk_operation::{Form, Task};
+use crate::management::bulk_operation::{BodyPart, Form, Task};
 use crate::management::details::Extent;
 use crate::management::handler::{Handler, operation};
 use crate::management::operation::{Arguments, Call, Outcome};
@@ -19,6 +19,9 @@ const ORIGINS_MAX: usize = 1_000;
 pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
     operation("browseMessage", |call, id, with| {
         call.browse_message(id, with)
+    }),
+    operation("browseMessageBody", |call, id, with| {
+        call.browse_message_body(id, with)
     }),
     operation("browseMessages", |call, id, with| {
         call.browse_messages(id, with)
@@ -40,7 +43,29 @@ impl Call<'_, '_> {
             return self.start_bulk_operation(id, Task::List(listing));
         };
         listing.add(&entry.message, entry.attempts, false);
-        Ok(listing.result(self.turn.now.wall))
+        listing.result(self.turn.now.wall)
+    }
+
+    /// `browseMessageBody(id, offset)`: a list of the part that starts there, or an empty one.
+    fn browse_message_body(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
+        let message = MessageId(u64::try_from(with.count(0)?).unwrap_or(0));
+        let offset = u64::try_from(with.count(1)?);
+        let offset = offset.map_err(|_| Failure::new("Invalid offset; expected 0 or more"))?;
+        let recent = self.management.body_reads.recent(id, message);
+        let part = match recent.filter(|_| offset > 0) {
+            Some(body) => BodyPart::of_file(body, offset),
+            None => BodyPart::Sought(offset),
+        };
+        let mut listing = self.listing(id, Form::Body(part), None)?;
+        if listing.value_size_max == Some(0) {
+            let why = "The body is hidden: management-message-attribute-size-limit is 0";
+            return Err(Failure::new(why));
+        }
+        listing.only = Some(message);
+        if let Some(entry) = self.queue(id)?.entry(message) {
+            listing.add(&entry.message, entry.attempts, false);
+        }
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     /// `browseMessages(state, filter, skipped, count)`.
@@ -62,7 +87,7 @@ impl Call<'_, '_> {
                 for entry in held.take(ROWS_MAX).filter_map(|id| queue.entry(id)) {
                     listing.add(&entry.message, entry.attempts, false);
                 }
-                return Ok(listing.result(self.turn.now.wall));
+                return listing.result(self.turn.now.wall);
             }
             other => {
                 let why = format!("Invalid state {other}; expected ready, scheduled or delivering");

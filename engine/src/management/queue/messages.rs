@@ -174,7 +174,7 @@ impl Call<'_, '_> {
             listing.add(&entry.message, entry.attempts, false);
         }
         self.is_truncated = listing.is_truncated();
-        Ok(listing.result(self.turn.now.wall))
+        listing.result(self.turn.now.wall)
     }
 
     /// The unsettled messages of each consumer, by the consumer's name.
