@@ -355,7 +355,7 @@ def test_dead_letters_are_grouped_by_origin_and_retried_in_one_step(page, broker
         execute(broker, "sendMessagesToDeadLetterAddress", "", queue=queue)
 
     follow(page, "Dead letters")
-    expect(rows(page)).to_have_text([re.compile(r"failing\s*205"), re.compile(r"it's\s*1\b")])
+    expect(rows(page)).to_have_text([re.compile(r"failing\s*205"), re.compile(r"it's\s*1\D")])
     press(rows(page).last, "Retry")
     expect(outcome(page)).to_have_text("Retried 1 message.")
     assert execute(broker, "countMessages()", queue="it's") == 1

@@ -134,6 +134,11 @@ impl Console {
         };
         let session = digest(visit.token);
         let page = match *request.method() {
+            Method::GET | Method::HEAD if path == download::PATH => match download::head(&cx).await
+            {
+                Ok(response) => return response,
+                Err(fault) => Err(fault),
+            },
             Method::GET | Method::HEAD => get(&cx).await,
             Method::POST => match post(&cx).await {
                 Ok(Outcome::Redirect(url, outcome)) => {
