@@ -3,13 +3,21 @@
 
 import json
 import re
+import subprocess
+import tomllib
+import uuid
 from collections import defaultdict
+from pathlib import Path
 
+import proton
 import pytest
+from proton.utils import BlockingConnection
 
+from support import qpid_proton
 from support.broker import PASSWORD, USER
 from support.jolokia import BASE, BROKER, DOMAIN, SEND, Managed, address, execute, queue, read, url, write
 
+HERE = Path(__file__).parent
 ROLES = f"""<management-context xmlns="http://activemq.apache.org/schema"><authorisation>
   <allowlist><entry domain="hawtio"/><entry domain="java.lang" key="type=Runtime"/></allowlist>
   <default-access><access method="get*" roles="amq,viewer"/><access method="is*" roles="amq,viewer"/></default-access>
@@ -56,7 +64,7 @@ LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 LATER_ATTRIBUTES = {"BlockedViaManagement"}
 ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates",
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
-         "deleteMqttSession", "browseMessage", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode"}
+         "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode"}
 
 
 @pytest.fixture(scope="module")
@@ -266,3 +274,77 @@ def test_origins_are_checked_alike(pair, headers):
     same(pair, url("read", BROKER, "Name"), headers=headers)
     theirs, ours = (broker.http(BASE, headers=headers).headers["Access-Control-Allow-Origin"] for broker in pair)
     assert ours == theirs
+
+
+@pytest.mark.parametrize("method", ["GET", "HEAD"])
+def test_a_probe_gets_the_same_status(pair, method):
+    for path in ["/console", "/console/", "/console/index.html", "/console/login", "/console/auth/login", "/console/artemis", BASE, "/nothing"]:
+        theirs, ours = (broker.http(path, method=method, login=None).status for broker in pair)
+        assert ours == theirs, path
+    assert [broker.http(f"{BASE}/version", method=method).status for broker in pair] == [200, 200]
+
+
+@pytest.mark.parametrize("setting", [{}, {"autoDeleteQueues": True, "autoDeleteCreatedQueues": True}], ids=["neither", "both"])
+def test_auto_delete_follows_the_settings_of_the_address(pair, setting):
+    name = f"auto{len(setting)}"
+    for broker in pair:
+        broker.value(execute(BROKER, "addAddressSettings(String,String)", f"{name}.#", json.dumps(setting | {"autoDeleteQueuesDelay": 600_000})))
+        created = broker.value(execute(BROKER, "createQueue(String)", json.dumps({"name": f"{name}.created", "routing-type": "ANYCAST"})))
+        assert json.loads(created)["auto-delete"] == bool(setting)
+        send_by_amqp(broker, f"{name}.used", [proton.Message(body="x")])
+    for kind in ("created", "used"):
+        assert same(pair, read(f'{DOMAIN}:queue="{name}.{kind}",*', "AutoDelete", path="*/AutoDelete"))["status"] == 200
+
+
+def send_by_amqp(broker, name, messages):
+    connection = BlockingConnection(f"amqp://{broker.host}:{broker.port('amqp')}", user=USER, password=PASSWORD)
+    sender = connection.create_sender(name, options=qpid_proton.Capability("queue"))
+    for message in messages:
+        sender.send(message)
+    connection.close()
+
+
+def test_browse_has_the_same_text_for_amqp_bodies(pair):
+    numbers = [-1, 2.0, 1e10, 1.5e-5, proton.float32(1.1), float("-inf"), proton.ulong(2**63)]
+    others = [None, True, b"a\0\xff\\", uuid.UUID(int=5), proton.timestamp(1_700_000_000_000), proton.symbol("s"), proton.char("c")]
+    values = [{"customer": "Zoë", "total": 17}, {5: {"a": []}}, numbers, others, ["x" * 300, 1], {}, 7, 1e10, None, "text", b"\0" * 100, "x" * 300_000]
+    sections = [[1, "a"], b"a\0", b"x" * 300, b"x" * 300_000]
+    for broker in pair:
+        send_by_amqp(broker, "typed", [proton.Message(body=it) for it in values] + [proton.Message(body=it, inferred=True) for it in sections])
+    theirs, ours = ([it["text"] for it in broker.value(execute(queue("typed"), "browse()"))] for broker in pair)
+    assert ours == theirs and len(ours) == len(values + sections)
+
+
+def login(broker):
+    return [f"http://{broker.host}:{broker.web_port}{BASE}", USER, PASSWORD]
+
+
+@pytest.mark.needs("node")
+def test_the_javascript_client_gets_the_same_results(pair):
+    def run(broker):
+        return json.loads(subprocess.check_output(["node", HERE / "jolokia_client.js", *login(broker), BROKER, Q], timeout=120))
+
+    theirs, ours = map(run, pair)
+    assert ours == theirs
+    assert [(it["name"], it["count"], it["bulk"]) for it in ours] == [("q", 1, [200, 404])] * 2
+
+
+@pytest.mark.needs("go")
+def test_telegraf_gathers_the_same_fields_with_its_examples(pair, tmp_path):
+    def go(*words):
+        return subprocess.check_output(["go", *words], cwd=HERE / "telegraf", text=True, timeout=590).strip()
+
+    def gather(broker):
+        tables = json.dumps([{key.replace("_", ""): value for key, value in it.items()} for it in inputs])
+        lines = subprocess.check_output([tmp_path / "gather", *login(broker)], input=tables, text=True, timeout=120).splitlines()
+        return {(it["name"], it["tags"].get("queue")): {key: type(value) for key, value in it["fields"].items()} for it in map(json.loads, lines)}
+
+    go("build", "-mod=readonly", "-o", tmp_path / "gather", ".")
+    examples = Path(go("list", "-m", "-f", "{{.Dir}}", "github.com/influxdata/telegraf")) / "plugins/inputs/jolokia2_agent/examples"
+    files = [tomllib.loads((examples / name).read_text(encoding="utf-8")) for name in ("java.conf", "activemq.conf")]
+    inputs = [metric for file in files for metric in file["inputs"]["jolokia2_agent"][0]["metric"]]
+    # Telegraf has no example for Artemis. Its own test reads all attributes of queues, as this does.
+    inputs.append({"name": "artemis", "mbean": QUEUES + '"orders*"', "tag_keys": ["queue"]})
+    theirs, ours = map(gather, pair)
+    assert ours == {key: it for key, it in theirs.items() if not re.search("garbage|class_loading|memory_pool", key[0])}
+    assert {"java_threading", "java_memory", "OperatingSystem", "artemis"} <= {name for name, _ in ours}

@@ -1,0 +1,12 @@
+module telegraf_go
+
+go 1.25.5
+
+require github.com/influxdata/telegraf v1.37.2
+
+require (
+	filippo.io/edwards25519 v1.1.0 // indirect
+	github.com/pkg/errors v0.9.1 // indirect
+	go.step.sm/crypto v0.76.0 // indirect
+	golang.org/x/crypto v0.47.0 // indirect
+)
