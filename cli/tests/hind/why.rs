@@ -108,3 +108,54 @@ fn the_command_works_while_a_full_disk_blocks_producers() {
     }
     assert_eq!(served.findings("DLQ")[0].0, "disk-full");
 }
+
+#[test]
+fn without_a_queue_all_that_needs_attention_is_listed() {
+    let served = Served::start(|xml| xml);
+    served.create("orders");
+    let done = served.hind(&["why"]);
+    assert!(
+        done.status == 0 && done.out.contains("Nothing needs attention."),
+        "{done:?}"
+    );
+    served.hind(&["queue", "pause", "--name", "orders"]);
+    let done = served.hind(&["why"]);
+    assert!(
+        done.status == 1 && done.out.contains("\nQueue orders, paused: "),
+        "{done:?}"
+    );
+}
+
+#[test]
+fn a_route_follows_the_properties_and_creates_nothing() {
+    let served = Served::start(|xml| xml);
+    let filtered = [
+        "--filter",
+        "total > 100",
+        "--anycast",
+        "--auto-create-address",
+        "--silent",
+    ];
+    served.hind(&[&["queue", "create", "--name", "orders"], &filtered[..]].concat());
+    for (total, status, line) in [
+        (
+            "total=101",
+            0,
+            "yes   queue orders: It gets the message. It has no consumer.",
+        ),
+        (
+            "total='101'",
+            1,
+            "no    queue orders: Its filter does not match: total > 100",
+        ),
+    ] {
+        let done = served.hind(&["route", "orders", "--property", total]);
+        assert!(done.status == status && done.out.contains(line), "{done:?}");
+    }
+    let done = served.hind(&["route", "new", "--anycast"]);
+    assert!(
+        done.out.contains("queue new: It would be created"),
+        "{done:?}"
+    );
+    assert_eq!(served.findings("new")[0].0, "missing");
+}

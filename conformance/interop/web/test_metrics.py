@@ -125,6 +125,13 @@ def test_dropped_messages_are_counted_by_reason(broker, client):
         assert value(text, "address_dropped_messages_total", address=address, reason=reason) == count
         assert value(text, "dropped_messages_total", reason=reason) == count
     assert value(text, "replaced_messages_total", queue="ring") == 2
+    assert value(text, "dead_lettered_messages_total", queue="lossy", reason="attempts") == 1
+
+
+def test_duplicates_are_counted(broker, client):
+    for _ in range(3):
+        client.send("once", "one", _AMQ_DUPL_ID="same")
+    assert value(scrape(broker), "duplicate_messages_total", address="once") == 2
 
 
 def test_long_responses_are_complete_side_by_side_and_compressed(broker):

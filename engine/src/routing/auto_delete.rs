@@ -85,12 +85,7 @@ fn queue_is_unused(state: &State, queue: &Queue, wall: u64) -> bool {
         .auto_delete_delay
         .unwrap_or(settings.auto_delete_queues_delay);
     let delay = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-    let wanted = own.auto_delete.unwrap_or(if queue.record().auto_created {
-        settings.auto_delete_queues
-    } else {
-        settings.auto_delete_created_queues
-    });
-    wanted
+    is_auto_delete(state, queue)
         && !queue.is_configured()
         && queue.has_no_consumers()
         // A browser counts as a use.
@@ -110,4 +105,15 @@ fn address_is_unused(address: &Address, wall: u64) -> bool {
         && settings.auto_delete_addresses
         && address.queues.is_empty()
         && since.is_some_and(|since| since.saturating_add(delay) <= wall)
+}
+
+/// The queue's own option, or else the setting of its address.
+pub(crate) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
+    queue.options().auto_delete.unwrap_or_else(|| {
+        let address = state.addresses.get(queue.address_id());
+        address.is_some_and(|address| match queue.record().auto_created {
+            true => address.settings.auto_delete_queues,
+            false => address.settings.auto_delete_created_queues,
+        })
+    })
 }

@@ -86,6 +86,7 @@ pub(crate) fn receive(
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
         Resolved::Unwanted => {
+            count_unrouted(&mut router.cx.state, &send.message, turn.now.wall);
             router.cx.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
@@ -332,10 +333,7 @@ fn dead_letter(
         let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
         router.route_copy(copy, target, address, turn)
     });
-    let addresses = &mut router.cx.state.addresses;
-    if let Some(address) = addresses.id(name) {
-        addresses.count_incident(address, Incident::Unrouted, turn.now.wall);
-    }
+    count_unrouted(&mut router.cx.state, &message, turn.now.wall);
     let Some(routed) = routed.filter(|routed| routed.reaches_a_queue()) else {
         router.cx.dropped.dead += 1;
         let last = router
@@ -352,4 +350,13 @@ fn dead_letter(
     routed.records(&mut unit);
     router.cx.commit(Some(from), &unit, true, turn);
     routed.enqueue(router.cx, router.pages, Some(from), turn);
+}
+
+/// Counts a forwarded message whose queues are gone or no longer take it.
+fn count_unrouted(state: &mut State, message: &Message, wall: u64) {
+    if let Some(address) = state.addresses.id(split_fqqn(&message.address).0) {
+        state
+            .addresses
+            .count_incident(address, Incident::Unrouted, wall);
+    }
 }

@@ -1,18 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What other modules read of the parts that only [`State`] changes.
 
+use hind_model::id::{MessageId, QueueId};
+
 use super::State;
 use super::cluster_entries::ClusterEntries;
 use super::duplicate_id_cache::DuplicateIdCaches;
 use super::prepared::PreparedBranches;
 use super::remote_bindings::StoredBindings;
 use crate::address::ledger::Ledger;
+use crate::queue::consumer::Consumer;
 use crate::retained::Retained;
 use crate::settings::ClusteredSettings;
 use crate::settings::runtime::RuntimeSettings;
 use crate::storage::record::MergedRecord;
 
 impl State {
+    /// The messages of a queue that one of its consumers has not settled. Those of an MQTT client are in its session.
+    pub(crate) fn unsettled_of(
+        &self,
+        queue: QueueId,
+        consumer: &Consumer,
+    ) -> impl Iterator<Item = MessageId> {
+        let session = consumer
+            .client_session
+            .and_then(|id| self.client_sessions.get(id));
+        let packets = session
+            .into_iter()
+            .flat_map(|it| it.packets.unacknowledged());
+        let packets = packets.filter(move |it| it.queue == queue);
+        consumer
+            .unsettled
+            .iter()
+            .chain(packets.map(|it| it.message))
+    }
+
     /// The configuration, without the run-time settings.
     pub(crate) fn configured(&self) -> &ClusteredSettings {
         &self.configured

@@ -17,6 +17,12 @@ def copies(protocols: str) -> str:
     return "|".join(f"{route}/{protocols}/*" for route in COPIES)
 
 
+def dead_letter_mark(observed: Observed) -> Any:
+    """Hind's own value if it is the reason or the current time, with or without its type."""
+    endings = ("<now + 0 h>",) if observed.field.endswith("TIME") else ("attempts", "rejected", "operator")
+    return observed.hind if str(observed.hind).endswith(endings) else ABSENT
+
+
 def as_for_small(observed: Observed) -> Any:
     route, protocols, _, body = observed.cell.split("/")
     return observed.recorded[f"{route}/{protocols}/small/{body}"].get(observed.field, ABSENT)
@@ -72,6 +78,7 @@ HEADER_DIFFERENCES = [
     Difference(ENCODING, "*/amqp>*", "* JMS_AMQP_HEADER*|* JMS_AMQP_MA_x-opt-jms-*", ABSENT),
     Difference("An AMQP consumer gets no property `JMSXDeliveryCount`", "*>amqp/*", "property JMSXDeliveryCount", ABSENT),
     Difference("A copy has the annotations `x-opt-ORIG-*`", copies("*>amqp"), "annotation x-opt-[OA]*", same_property),
+    Difference("A dead letter has the properties `_HIND_DEAD_REASON`", "dead-lettered/*", "* _HIND_DEAD_*", dead_letter_mark),
     Difference("A copy without a routing type has no `x-opt-jms-dest`", copies("*>amqp"), "annotation x-opt-jms-dest", ABSENT),
     Difference("The `to` of a large AMQP copy", copies("amqp>amqp/large"), "to", as_for_small),
     Difference("applies to a large AMQP message", "expiry-capped/amqp>*/large/*",

@@ -12,8 +12,8 @@ use hind_model::json::Json;
 
 use crate::failure::Failure;
 use crate::management::operation::Arguments;
-use crate::management::queue::is_auto_delete;
 use crate::queue::Queue;
+use crate::routing::auto_delete::is_auto_delete;
 use crate::state::State;
 
 /// A requested queue configuration. An unset field takes its value from the address settings, or is unchanged in an update.

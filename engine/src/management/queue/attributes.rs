@@ -7,8 +7,8 @@ use hind_model::json::Json;
 
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
+use crate::routing::auto_delete::is_auto_delete;
 use crate::routing::retroactive::is_retroactive;
-use crate::state::State;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
@@ -132,17 +132,6 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
 
 const fn get(getter: &'static str, read: fn(Look<'_, Queue>) -> Json) -> Attribute<Queue> {
     Attribute { getter, read }
-}
-
-/// The queue's own option, or else the setting of its address.
-pub(in crate::management) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
-    queue.options().auto_delete.unwrap_or_else(|| {
-        let address = state.addresses.get(queue.address_id());
-        address.is_some_and(|address| match queue.record().auto_created {
-            true => address.settings.auto_delete_queues,
-            false => address.settings.auto_delete_created_queues,
-        })
-    })
 }
 
 /// -1 where there is no number.

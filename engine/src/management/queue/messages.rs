@@ -183,7 +183,8 @@ impl Call<'_, '_> {
         let limit = settings.management_message_attribute_size_limit;
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
         for ((client, consumer), of) in queue.consumers() {
-            let mut entries = of.unsettled.iter().filter_map(|id| queue.entry(id));
+            let held_ids = self.router.cx.state.unsettled_of(id, of);
+            let mut entries = held_ids.filter_map(|id| queue.entry(id));
             let shown = entries.by_ref().take(left);
             let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();
             left -= maps.len();

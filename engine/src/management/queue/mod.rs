@@ -13,7 +13,7 @@ use hind_model::id::QueueId;
 use super::handler::Handler;
 use super::operation::Lookup;
 
-pub(super) use attributes::{ATTRIBUTES, is_auto_delete};
+pub(super) use attributes::ATTRIBUTES;
 pub(super) use messages::GETTERS;
 
 /// The operation tables of a queue.

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The steps of an accepted message: diverts, the choice of queues on this and other nodes, bridges, and the dead-letter address.
+//! The steps of an accepted message: diverts, the choice of queues on this node, bridges, and the dead-letter address.
 
 use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::id::{AddressId, ConnectionId};
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
@@ -14,22 +14,22 @@ use super::sketch::{Bound, Target};
 use crate::address::divert::{Divert, round_robin};
 use crate::address::full_policy::Admission;
 use crate::bridge::Control;
-use crate::cluster::outbound::routing_name;
 use crate::incident::DeadReason;
 use crate::management::explain::EXAMINED_MAX;
 use crate::management::explain::wording::{counted, excerpt};
 use crate::queue::Queue;
 use crate::queue::admission::Exclusion;
-use crate::routing::cluster::balance::{Candidate, Sent};
+use crate::routing;
+use crate::routing::cluster::balance::Sent;
 use crate::routing::divert::{COPIES_MAX, copy_of, routing_after};
 use crate::routing::undelivered::{dead_copy_of, origin_filter};
 
 /// Whether a local queue gets the message, and if not, why.
-struct Choice<'a> {
-    queue: Bound<'a>,
-    obstacle: Option<String>,
+pub(super) struct Choice<'a> {
+    pub queue: Bound<'a>,
+    pub obstacle: Option<String>,
     /// It would get another message like this one.
-    takes_turns: bool,
+    pub takes_turns: bool,
 }
 
 impl<'a> Trace<'a> {
@@ -58,13 +58,19 @@ impl<'a> Trace<'a> {
         let mut choices = self.choose(message, target, routing, overflows, exclusive.as_deref());
         let mut remote = Vec::new();
         if exclusive.is_none() {
-            remote = self.balance(
+            let sent = Sent {
                 message,
-                target,
+                // The address is passed by its name, because it need not exist yet.
+                target: routing::Target {
+                    address: AddressId(0),
+                    queue: None,
+                },
                 routing,
-                (overflows, is_judged),
-                &mut choices,
-            );
+                from: None,
+                overflows,
+                is_judged,
+            };
+            remote = self.balance(target, sent, &mut choices);
         }
         if choices.is_empty() && remote.is_empty() && exclusive.is_none() {
             self.step(
@@ -283,135 +289,6 @@ impl<'a> Trace<'a> {
         }
     }
 
-    /// Chooses among the queues of all nodes. Returns a step for each remote queue.
-    fn balance(
-        &mut self,
-        message: &Message,
-        target: &Target<'a>,
-        routing: Option<RoutingType>,
-        (overflows, is_judged): (bool, bool),
-        choices: &mut [Choice<'a>],
-    ) -> Vec<(String, Option<bool>, String)> {
-        let (cx, cluster, address) = (self.look.cx, &*self.look.router.cluster, &target.address);
-        let queue = target.queue.as_ref().map(|it| it.id());
-        // The address is passed by its name, because it need not exist yet.
-        let target = crate::routing::Target {
-            address: AddressId(0),
-            queue,
-        };
-        let sent = Sent {
-            message,
-            target,
-            routing,
-            from: None,
-            overflows,
-            is_judged,
-        };
-        let (mut chosen, mut passed_over) = (Vec::<QueueId>::new(), Vec::new());
-        cluster.visit_candidates_on(cx, self.look.router.pages, address, sent, |candidates| {
-            let Some((next, is_in_demand)) = candidates.next(cluster, sent) else {
-                return;
-            };
-            let (on, name) = candidates.key;
-            let is_namesake = |it: &Choice<'_>| {
-                it.obstacle.is_none()
-                    && it.queue.address_name() == on
-                    && routing_name(&it.queue) == name
-            };
-            let has_new = choices
-                .iter()
-                .any(|it| matches!(it.queue, Bound::New(_)) && is_namesake(it));
-            for (place, candidate) in candidates.queues.iter().enumerate() {
-                let Candidate::Remote(binding) = candidate else {
-                    continue;
-                };
-                if place != next || has_new && !is_in_demand || cluster.drops(binding, sent) {
-                    passed_over.push(binding.id);
-                    continue;
-                }
-                chosen.push(binding.id);
-                let is_replaced = |it: &Choice<'_>| {
-                    let is_candidate = candidates
-                        .local()
-                        .any(|local| local.name() == it.queue.name());
-                    is_namesake(it) && (is_candidate || matches!(it.queue, Bound::New(_)))
-                };
-                for local in choices.iter_mut().filter(|it| is_replaced(it)) {
-                    local.obstacle = Some(
-                        "Load balancing sends the message to a queue on another node.".to_owned(),
-                    );
-                    local.takes_turns = is_wanted(&local.queue, message);
-                }
-            }
-        });
-        let reach = cluster
-            .bindings
-            .reach(address)
-            .flat_map(|(_, it)| cluster.bindings.of(it));
-        let mut steps = Vec::new();
-        for binding in reach {
-            if !self.may_examine() {
-                break;
-            }
-            let announced = &binding.announced;
-            let member = cluster.member_of(binding);
-            let (passes, text) = if chosen.contains(&binding.id) {
-                let waits = if cluster.is_reachable(binding) {
-                    ""
-                } else {
-                    " It would wait here until that node is connected."
-                };
-                (Some(true), format!("It gets the message.{waits}"))
-            } else if announced
-                .routing
-                .zip(routing)
-                .is_some_and(|(own, asked)| own != asked)
-            {
-                (Some(false), "It has the other routing type.".to_owned())
-            } else if binding
-                .filter
-                .as_ref()
-                .is_some_and(|it| !it.matches(message))
-            {
-                (
-                    Some(false),
-                    format!("Its filter does not match: {}", excerpt(&announced.filter)),
-                )
-            } else if announced.is_dropping {
-                self.has_dropped = true;
-                (
-                    Some(false),
-                    "Its address is full, so the message would be dropped.".to_owned(),
-                )
-            } else if passed_over.contains(&binding.id) {
-                let takes_turns = binding.consumers.take(message);
-                let why = if takes_turns {
-                    "is next in turn"
-                } else {
-                    "is preferred, because no consumer here accepts the message"
-                };
-                (
-                    (!takes_turns).then_some(false),
-                    format!("Another queue of this name {why}."),
-                )
-            } else if let Some(member) = member.filter(|it| !it.shares_load()) {
-                (
-                    Some(false),
-                    format!("message-load-balancing is {}.", member.balancing.word()),
-                )
-            } else {
-                (Some(false), "The message is not shared with it.".to_owned())
-            };
-            let name = format!(
-                "{} on node {}",
-                excerpt(announced.queue_name()),
-                excerpt(announced.node_id())
-            );
-            steps.push((name, passes, text));
-        }
-        steps
-    }
-
     /// Adds the step of a local queue, and those of its bridges.
     fn list_queue(&mut self, message: &Message, address: &str, choice: Choice<'a>) {
         let queue = &choice.queue;
@@ -531,7 +408,7 @@ impl<'a> Trace<'a> {
 }
 
 /// Whether a consumer of the queue accepts the message.
-fn is_wanted(queue: &Queue, message: &Message) -> bool {
+pub(super) fn is_wanted(queue: &Queue, message: &Message) -> bool {
     let mut consumers = queue.consumers().iter().take(EXAMINED_MAX);
     consumers.any(|(key, it)| it.takes(message, ConnectionId::default(), key.0))
 }

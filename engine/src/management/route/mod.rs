@@ -5,6 +5,7 @@
 //! those change nothing. A seeded test compares the two.
 
 mod admission;
+mod balance;
 mod delivery;
 mod probe;
 mod sketch;

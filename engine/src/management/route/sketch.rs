@@ -11,6 +11,7 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use crate::address::full_policy::Admission;
+use crate::cluster::registry::RoutingKey;
 use crate::management::explain::EXAMINED_MAX;
 use crate::management::operation::Look;
 use crate::paging::admission::admission_of;
@@ -26,6 +27,8 @@ pub(super) struct Sketch<'a> {
     created: Vec<Rc<Queue>>,
     /// The positions among the anycast queues of an address that have advanced.
     pub next_anycast: OrderedMap<Arc<str>, usize>,
+    /// The same among the queues of a routing name on all nodes.
+    pub next_namesake: OrderedMap<RoutingKey, usize>,
     /// The position among diverts that share a routing name.
     pub next_divert: usize,
     /// The diverts that the message has passed through, and how many copies they have made.
@@ -66,6 +69,7 @@ impl<'a> Sketch<'a> {
             added: Vec::new(),
             created: Vec::new(),
             next_anycast: OrderedMap::new(),
+            next_namesake: OrderedMap::new(),
             next_divert: look.router.own.diverts.next,
             path: Vec::new(),
             copies: 0,

@@ -47,12 +47,13 @@ pub(crate) enum Candidate<'a> {
 }
 
 /// The queues of one routing name that accept a message, of which one gets it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Candidates<'a> {
     /// The local ones first. At least one is remote.
     pub queues: SmallVec<[Candidate<'a>; 8]>,
     /// Their address and routing name.
     pub key: &'a RoutingKey,
+    pub routing: RoutingType,
     namesakes: &'a Namesakes,
 }
 
@@ -101,24 +102,23 @@ impl Cluster {
         visit: impl FnMut(&Candidates<'_>),
     ) -> usize {
         let address = cx.state.addresses.get(sent.target.address);
+        let named = sent.target.queue.and_then(|id| cx.state.queues.get(id));
         address.map_or(0, |it| {
-            self.visit_candidates_on(cx, pages, &it.record.name, sent, visit)
+            self.visit_candidates_on(cx, pages, (&it.record.name, named), sent, visit)
         })
     }
 
-    /// [`Cluster::visit_candidates`] for an address that need not exist here.
+    /// [`Cluster::visit_candidates`] for an address, and the queue of an FQQN, that need not exist here.
     pub(crate) fn visit_candidates_on(
         &self,
         cx: &Context,
         pages: &PageStore,
-        address: &Arc<str>,
+        (address, named): (&Arc<str>, Option<&Queue>),
         sent: Sent<'_>,
         mut visit: impl FnMut(&Candidates<'_>),
     ) -> usize {
-        let (state, bindings) = (&cx.state, &self.bindings);
-        let named = sent.target.queue.and_then(|id| state.queues.get(id));
         let mut examined = 0;
-        for (key, namesakes) in bindings.reach(address) {
+        for (key, namesakes) in self.bindings.reach(address) {
             examined += namesakes.bindings.len();
             // A wildcard must not take the messages of the broker's own addresses to other nodes.
             if key.0 != *address && !is_announced(&cx.settings, address)
@@ -138,9 +138,10 @@ impl Cluster {
                 let mut candidates = Candidates {
                     queues: SmallVec::new(),
                     key,
+                    routing: *routing,
                     namesakes,
                 };
-                if candidates.collect(cx, pages, self, sent, *routing, named) {
+                if candidates.collect(cx, pages, self, sent, named) {
                     visit(&candidates);
                 }
             }
@@ -182,9 +183,9 @@ impl<'a> Candidates<'a> {
         pages: &'a PageStore,
         cluster: &'a Cluster,
         sent: Sent<'_>,
-        routing: RoutingType,
         named: Option<&'a Queue>,
     ) -> bool {
+        let routing = self.routing;
         let publisher = || cx.clients.get(sent.from?)?.client_id();
         let message = sent.message;
         let fields = WithPublisher { message, publisher };
@@ -234,13 +235,18 @@ impl<'a> Candidates<'a> {
         if let [only] = self.queues[..] {
             return Some(only);
         }
-        let (best, _) = self.next(cluster, sent)?;
+        let best = self.best(cluster, sent, self.position())?;
         self.namesakes.next.set(best + 1);
         Some(self.queues[best])
     }
 
-    /// The index of the queue that [`Candidates::pick`] would return, and whether it is in demand.
-    pub fn next(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<(usize, bool)> {
+    /// The position of the round robin.
+    pub fn position(&self) -> usize {
+        self.namesakes.next.get()
+    }
+
+    /// The index of the queue that [`Candidates::pick`] returns at that position.
+    pub fn best(&self, cluster: &Cluster, sent: Sent<'_>, first: usize) -> Option<usize> {
         let count = self.queues.len();
         let balancing = self.queues.iter().find_map(|it| match it {
             Candidate::Remote(binding) => Some(cluster.member_of(binding)?.balancing),
@@ -269,7 +275,6 @@ impl<'a> Candidates<'a> {
                 u8::MAX
             }
         };
-        let first = self.namesakes.next.get();
         let (mut best, mut best_rank) = (0, u8::MAX);
         for index in (first..first + count).map(|it| it % count) {
             let rank = rank(self.queues[index]);
@@ -280,7 +285,7 @@ impl<'a> Candidates<'a> {
                 break;
             }
         }
-        Some((best, best_rank == 0))
+        Some(best)
     }
 }
 

@@ -470,7 +470,7 @@ fn a_forced_broker_that_steps_down_takes_the_journal_of_its_peer() {
 }
 
 /// A pair whose halves cannot see each other, and neither is told.
-pub(crate) fn apart(isolation: IsolationPolicy) -> Pair {
+fn apart(isolation: IsolationPolicy) -> Pair {
     let mut pair = Pair::with(|primary| {
         let mut settings = settings(primary);
         if let Some(pair) = &mut settings.pair {

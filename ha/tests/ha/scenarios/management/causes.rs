@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hind_ha::ClusteredSettings as Settings;
-use hind_ha::input::{DiskUsage, Input};
-use hind_ha::policy::IsolationPolicy;
+use hind_ha::input::{DiskUsage, Input, Operation};
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
 use hind_model::command::*;
@@ -52,7 +51,7 @@ const BRIDGE: u64 = 500;
 #[rustfmt::skip]
 const STAGES: &[(&str, Stage)] = &[
     ("standby", Alone(|| { let [_, backup] = Pair::start().brokers; backup })),
-    ("suspended", Alone(|| { let mut pair = pairs::apart(IsolationPolicy::SafeStandby); pair.pass(10_000); let [primary, _] = pair.brokers; primary })),
+    ("suspended", Alone(|| { let [mut primary, _] = Pair::start().brokers; primary.input(Input::Operator(Operation::Stop)); primary })),
     ("min-in-sync", Alone(|| { let [primary, _] = min_in_sync::alone(pairs::settings).brokers; primary })),
     ("cluster-credentials", Alone(|| { let mut settings = clustered(0, Settings::default()); settings.cluster.user = None; super::explain::staged(Broker::come_up(settings), "") })),
     ("missing", On(None, DEFAULTS, |_| {})),
@@ -196,7 +195,6 @@ impl Broker {
 
     /// An MQTT client with a Receive Maximum of 10 acknowledges nothing. Its queue is `c.q`.
     fn subscribe_and_publish(&mut self, count: usize) {
-        self.attach(4, attach("c"));
         self.subscribe(4, 1, "c", "q", Qos::AtLeastOnce);
         for _ in 0..count {
             self.publish(1, published("q", "x", Qos::AtLeastOnce));
@@ -301,6 +299,7 @@ fn reports(stage: Stage, is_of_link: bool, dice: &mut crate::Dice) -> Vec<Json> 
             options
                 .into_iter()
                 .for_each(|it| nodes[first].create_anycast("q", it));
+            nodes[first].attach(4, attach("c"));
             nodes.exchange();
             stage(&mut nodes[first]);
         }

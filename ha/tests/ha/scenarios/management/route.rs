@@ -36,7 +36,8 @@ const FILTERS: &[&str] = &[
 ];
 const TYPES: &[RoutingType] = &[Anycast, Multicast];
 
-fn configure(dice: &mut Dice, settings: &mut Settings) {
+/// Only the first node has queues that take nothing, because a node does not announce that to the others.
+fn configure(dice: &mut Dice, node: usize, settings: &mut Settings) {
     for pattern in ["#", "a.#", "a", "d"] {
         let is_limited = pattern != "#" && dice.one_in(4);
         let policies = [AddressFullPolicy::Drop, AddressFullPolicy::Fail];
@@ -44,7 +45,7 @@ fn configure(dice: &mut Dice, settings: &mut Settings) {
             auto_create_addresses: dice.one_in(3).then(|| dice.one_in(2)),
             auto_create_queues: dice.one_in(3).then(|| dice.one_in(2)),
             default_address_routing_type: dice.one_in(3).then(|| dice.pick(TYPES)),
-            default_purge_on_no_consumers: dice.one_in(12).then_some(true),
+            default_purge_on_no_consumers: (node == 0 && dice.one_in(12)).then_some(true),
             send_to_dla_on_no_route: dice.one_in(3).then_some(true),
             dead_letter_address: dice
                 .one_in(2)
@@ -97,7 +98,7 @@ fn configure(dice: &mut Dice, settings: &mut Settings) {
     }
 }
 
-fn add_queues(dice: &mut Dice, broker: &mut Broker) {
+fn add_queues(dice: &mut Dice, node: usize, broker: &mut Broker) {
     for number in 0..dice.below(7) {
         let address = dice.pick(PATTERNS);
         let name = if dice.one_in(5) {
@@ -110,7 +111,7 @@ fn add_queues(dice: &mut Dice, broker: &mut Broker) {
             ("address", address.into()),
             ("routing-type", dice.pick(TYPES).word().into()),
             ("filter-string", dice.pick(FILTERS).into()),
-            ("enabled", (!dice.one_in(10)).into()),
+            ("enabled", (node > 0 || !dice.one_in(10)).into()),
             ("auto-create-address", true.into()),
         ]);
         let parameters = Json::List(vec![options.to_string().into()]).to_string();
@@ -237,8 +238,10 @@ fn the_prediction_agrees_with_real_routing_in_a_thousand_configurations_for_all_
     for mut dice in crate::seeds(crate::seed_count(1_000, 20_000)) {
         let (count, dice) = (if dice.one_in(4) { 2 } else { 1 }, &mut dice);
         let shared = std::cell::RefCell::new(&mut *dice);
-        let mut nodes = Nodes::with(count, |_, it| configure(&mut shared.borrow_mut(), it));
-        (0..count).for_each(|it| add_queues(dice, &mut nodes[it]));
+        let mut nodes = Nodes::with(count, |node, it| {
+            configure(&mut shared.borrow_mut(), node, it)
+        });
+        (0..count).for_each(|it| add_queues(dice, it, &mut nodes[it]));
         nodes.exchange();
         for _ in 0..6 {
             *outcomes
