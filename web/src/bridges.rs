@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The state of the Core bridges and cluster bridges, for `/metrics` and the console.
+//! The state of the Core bridges and cluster bridges, for `/metrics`, the health report and the console.
+
+use std::sync::{Mutex, PoisonError};
 
 use hind_model::json::Json;
 use hind_model::management::{Fault, Kind, Row};
@@ -38,7 +40,7 @@ impl BridgeState {
         Ok(all)
     }
 
-    /// `name`, `queue`, `nodeID`, `state`, `connectedTo` or `lastError`; empty if it has none.
+    /// `name`, `queue`, `nodeID`, `state`, `forwardingAddress`, `connectedTo`, `lastError` or `refusal`; empty if it has none.
     pub fn text(&self, name: &str) -> &str {
         self.members
             .get(name)
@@ -46,14 +48,112 @@ impl BridgeState {
             .unwrap_or_default()
     }
 
-    /// `messagesWaiting`, `messagesSent` or `messagesAcknowledged`.
+    /// `messagesWaiting`, `messagesSent` or `messagesAcknowledged`; 1 or 0 for `blocked` and `refused`.
     pub fn count(&self, name: &str) -> u64 {
-        let number = self.members.get(name).and_then(Json::as_number);
-        number.and_then(|it| it.try_into().ok()).unwrap_or(0)
+        match self.members.get(name) {
+            Some(Json::Flag(flag)) => u64::from(*flag),
+            Some(Json::Number(number)) => (*number).try_into().unwrap_or(0),
+            _ => 0,
+        }
     }
 
-    /// Whether it forwards.
+    /// Whether it is connected and not paused. It may still be blocked or refused.
     pub fn is_up(&self) -> bool {
         self.text("state") == "connected"
+    }
+
+    /// `blocked`, `refused`, or else its `state`.
+    pub fn condition(&self) -> &str {
+        let mut troubles = ["blocked", "refused"].into_iter();
+        let trouble = troubles.find(|it| self.count(it) > 0);
+        trouble.unwrap_or_else(|| self.text("state"))
+    }
+
+    /// The cause of its alarm, if it fails to forward although no operator has stopped or paused it.
+    pub fn alarm(&self) -> Option<&'static str> {
+        let has_messages = self.count("messagesWaiting") > 0;
+        match self.condition() {
+            "blocked" => Some("bridge-blocked"),
+            // A passive broker refuses the cluster bridge to its node, which matters only when messages wait.
+            "refused" if has_messages || self.cluster_connection.is_none() => {
+                Some("bridge-refused")
+            }
+            "given up" => Some("bridge-stopped"),
+            "connecting" | "node unknown" if has_messages => Some("bridge-disconnected"),
+            _ => None,
+        }
+    }
+}
+
+/// The alarms of the bridges as they were last sampled, for the health report, which must not wait for the node.
+#[derive(Debug, Default)]
+pub(crate) struct BridgeAlarms(Mutex<Vec<Json>>);
+
+impl BridgeAlarms {
+    const LISTED_MAX: usize = 100;
+
+    /// Asks the node. The reasons are left out, because the health report needs no login.
+    pub async fn sample(&self, management: Management<'_>) {
+        let bridges = BridgeState::all(management).await.unwrap_or_default();
+        let alarms = bridges.iter().filter_map(|bridge| {
+            Some(Json::object([
+                ("cause", bridge.alarm()?.into()),
+                ("bridge", bridge.text("name").into()),
+                ("messagesWaiting", bridge.count("messagesWaiting").into()),
+            ]))
+        });
+        let alarms = alarms.take(Self::LISTED_MAX).collect();
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = alarms;
+    }
+
+    /// The result of the last sample.
+    pub fn latest(&self) -> Vec<Json> {
+        let alarms = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        alarms.clone()
+    }
+}
+
+#[cfg(test)]
+impl BridgeState {
+    /// A bridge with these members, in JSON.
+    pub fn parse(cluster_connection: Option<&str>, members: &str) -> Self {
+        Self {
+            cluster_connection: cluster_connection.map(str::to_owned),
+            members: Json::parse(members).expect("JSON"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bridge_raises_an_alarm_unless_it_forwards_has_nothing_to_do_or_was_stopped() {
+        for (cluster, members, expected) in [
+            (None, r#"{"state":"connected","messagesWaiting":9}"#, None),
+            (
+                None,
+                r#"{"state":"connected","blocked":true}"#,
+                Some("bridge-blocked"),
+            ),
+            (
+                None,
+                r#"{"state":"connected","refused":true}"#,
+                Some("bridge-refused"),
+            ),
+            (Some("c"), r#"{"state":"connecting","refused":true}"#, None),
+            (None, r#"{"state":"connecting"}"#, None),
+            (
+                None,
+                r#"{"state":"connecting","messagesWaiting":1}"#,
+                Some("bridge-disconnected"),
+            ),
+            (None, r#"{"state":"given up"}"#, Some("bridge-stopped")),
+            (None, r#"{"state":"stopped","messagesWaiting":9}"#, None),
+        ] {
+            let bridge = BridgeState::parse(cluster, members);
+            assert_eq!(bridge.alarm(), expected, "{members}");
+        }
     }
 }

@@ -22,6 +22,24 @@ pub trait Broker: Send + Sync {
 
     /// Audits a call of an MBean's operation that the access rules have denied.
     fn audit_denial(&self, _: &Caller, _mbean: &str, _operation: &str) {}
+
+    /// The latest lines of the log, the newest first. Show them only to a user who may call `readLog`.
+    #[doc(hidden)]
+    fn recent_log(&self) -> Vec<LogLine> {
+        Vec::new()
+    }
+}
+
+/// A line of the log.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LogLine {
+    /// When it was logged, in ms since 1970.
+    pub wall: u64,
+    /// `ERROR`, `WARN` or `INFO`.
+    pub level: &'static str,
+    /// The message.
+    pub text: String,
 }
 
 /// The management API for one caller.

@@ -60,11 +60,16 @@ impl Probe {
 
 /// Answers a probe with 200 or 503. The body lists all faults, also those that do not fail this probe.
 pub fn handle(probe: Probe, status: &Status) -> Response {
-    report(probe, status, status.faults())
+    report(probe, status, status.faults(), Vec::new())
 }
 
-/// As [`handle`], with the given faults.
-pub(crate) fn report(probe: Probe, status: &Status, faults: Vec<Fault>) -> Response {
+/// As [`handle`], with the given faults. The alarms of `bridges` fail no probe, because their cause is in another broker.
+pub(crate) fn report(
+    probe: Probe,
+    status: &Status,
+    faults: Vec<Fault>,
+    bridges: Vec<Json>,
+) -> Response {
     let passes = probe.passes(&faults);
     let shown = faults.into_iter().map(|fault| {
         Json::object([
@@ -73,12 +78,14 @@ pub(crate) fn report(probe: Probe, status: &Status, faults: Vec<Fault>) -> Respo
         ])
     });
     let replica = status.pair.as_ref().map(|pair| pair.replica.name());
-    let report = Json::object([
+    let members = [
         ("ok", passes.into()),
         ("role", status.role.name().into()),
         ("replica", replica.into()),
         ("faults", Json::List(shown.collect())),
-    ]);
+    ];
+    let bridges = (!bridges.is_empty()).then_some(("bridges", Json::List(bridges)));
+    let report = Json::object(members.into_iter().chain(bridges));
     let mut response = Response::new(format!("{report}\n").into());
     if !passes {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;

@@ -25,8 +25,8 @@ use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 
-use super::catalogue;
 use super::line::{Line, Logger};
+use super::{catalogue, recent};
 
 /// The configuration of the log: levels, appenders and the routes between them.
 #[derive(Clone, Debug)]
@@ -254,6 +254,7 @@ impl<S: Subscriber> Layer<S> for Log {
             logger: meta.target(),
             message: &message.0,
         };
+        recent::keep(&log_event);
         let mut outputs = self.outputs.lock();
         for index in self.appenders_of(meta.target()) {
             self.write(&mut outputs, index, &log_event);
@@ -265,6 +266,7 @@ impl<S: Subscriber> Layer<S> for Log {
                     message: &problem.text,
                     ..log_event
                 };
+                recent::keep(&warning);
                 for index in self.appenders_of(Logger::SERVER) {
                     self.write(&mut outputs, index, &warning);
                 }

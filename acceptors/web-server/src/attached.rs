@@ -7,8 +7,9 @@ use std::sync::Arc;
 use hind_connections::runtime::turn::Turn;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
+use hind_logging::recent::{self, RecentLine};
 use hind_model::management::{Answer, Caller, Cause, Fault, Query};
-use hind_web::broker::{Broker, Pending};
+use hind_web::broker::{Broker, LogLine, Pending};
 use hind_web::status::{Measurements, Monitor, Status};
 use parking_lot::RwLock;
 
@@ -61,6 +62,11 @@ impl Broker for Attached {
             let turn = turn.ok_or_else(|| Fault::new(Cause::Passive, "Broker is not started"))?;
             Broker::query(&*turn, caller, query).await
         })
+    }
+
+    fn recent_log(&self) -> Vec<LogLine> {
+        let line = |RecentLine { wall, level, text }| LogLine { wall, level, text };
+        recent::lines().into_iter().map(line).collect()
     }
 
     fn audit_denial(&self, caller: &Caller, mbean: &str, operation: &str) {

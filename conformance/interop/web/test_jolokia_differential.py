@@ -62,7 +62,7 @@ UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay",
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 LATER_ATTRIBUTES = {"BlockedViaManagement"}
-ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates",
+ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "listAddressSettings", "listSecuritySettings",
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode"}
 

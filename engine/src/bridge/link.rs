@@ -14,6 +14,7 @@ use hind_model::topology::Member;
 use super::endpoint::{Discovered, Endpoint};
 use super::log::{FailureLog, STABLE_AFTER};
 use super::target::{KnownNode, Target};
+use super::trouble::Refusals;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::outgoing::Forwarded;
@@ -54,6 +55,8 @@ struct Attempt {
     id: OutgoingId,
     endpoint: Endpoint,
     in_flight_max: u32,
+    /// The messages that earlier attempts had confirmed.
+    confirmed_before: u64,
     connection: Option<ConnectionId>,
     /// When the other broker accepted it.
     established: Option<Instant>,
@@ -82,6 +85,7 @@ pub(crate) struct Bridge {
     pub(super) due: Option<Instant>,
     /// The latest connection, until the engine has closed it.
     pub(super) last_connection: Option<ConnectionId>,
+    pub(super) refusals: Refusals,
     attempt: Option<Attempt>,
     /// The addresses that are still to be tried without a pause.
     round: VecDeque<Endpoint>,
@@ -105,6 +109,7 @@ impl Bridge {
             last_error: None,
             due: None,
             last_connection: None,
+            refusals: Refusals::default(),
             attempt: None,
             round: VecDeque::new(),
             failures: 0,
@@ -130,6 +135,12 @@ impl Bridge {
     pub fn forwarded(&self, cx: &Context) -> Forwarded {
         let live = self.last_connection.map(|it| cx.forwarded_by(it));
         self.forwarded.plus(live.unwrap_or_default())
+    }
+
+    /// Whether the target has confirmed a message of the current attempt.
+    pub(super) fn has_confirmation(&self, cx: &Context) -> bool {
+        let confirmed = self.forwarded(cx).acknowledged;
+        (self.attempt.as_ref()).is_some_and(|it| confirmed > it.confirmed_before)
     }
 
     pub(super) fn has_attempt(&self) -> bool {
@@ -182,7 +193,7 @@ impl Bridge {
         match (was_wanted, self.wants_connection()) {
             (false, true) => {
                 (self.failures, self.rejections) = (0, 0);
-                self.log = FailureLog::default();
+                (self.log, self.refusals) = Default::default();
                 self.retry_at_once();
             }
             (true, true) => {
@@ -317,6 +328,7 @@ impl Bridge {
             id,
             endpoint,
             in_flight_max,
+            confirmed_before: self.forwarded.acknowledged,
             connection: None,
             established: None,
             is_ending: false,
@@ -380,6 +392,9 @@ impl Bridge {
             std::mem::take(&mut attempt.updates),
         );
         let address = Arc::clone(&endpoint.address);
+        if self.rejections > 0 {
+            self.refusals = Refusals::default();
+        }
         (self.failures, self.rejections, self.has_connected) = (0, 0, true);
         self.last_error = None;
         self.round.clear();
@@ -473,6 +488,7 @@ impl Bridge {
         reason: String,
         turn: &mut Turn<'_>,
     ) {
+        self.count_refusal(cx, &reason);
         let Some(attempt) = self.attempt.take() else {
             return;
         };
@@ -508,6 +524,25 @@ impl Bridge {
         match self.target.retry().reconnect_attempts {
             Some(0) => self.give_up(turn),
             _ => self.due = Some(now.after(pause(&self.target.retry(), 0))),
+        }
+    }
+
+    /// Counts the attempt that ends, if it has reached the target in vain. Any other end breaks the series.
+    fn count_refusal(&mut self, cx: &Context, reason: &str) {
+        let Some(attempt) = &self.attempt else {
+            return;
+        };
+        let queue = cx.state.queues.named(&self.queue);
+        let has_messages = queue.is_some_and(|it| cx.state.message_count(it.id()) > 0);
+        let is_in_vain = match attempt.established {
+            Some(_) => has_messages && !self.has_confirmation(cx),
+            None => attempt.connection.is_some(),
+        };
+        if is_in_vain && !attempt.is_ending && !attempt.is_leaving {
+            let address = &attempt.endpoint.address;
+            self.refusals.add(format!("{address}: {reason}"));
+        } else {
+            self.refusals = Refusals::default();
         }
     }
 

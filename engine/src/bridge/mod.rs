@@ -10,6 +10,7 @@ mod link;
 mod log;
 mod scale_down;
 mod target;
+mod trouble;
 
 use std::sync::Arc;
 
@@ -31,6 +32,7 @@ pub(crate) use endpoint::{Endpoint, group_name, static_connectors};
 pub(crate) use link::{Bridge, Control};
 pub(crate) use scale_down::{Departed, announced};
 pub(crate) use target::Target;
+pub(crate) use trouble::Trouble;
 
 /// The most messages of one queue that may be sent and not durably acknowledged, over all of its bridges. The target's cache
 /// of duplicate ids must hold as many.

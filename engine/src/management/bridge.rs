@@ -10,7 +10,7 @@ use hind_model::settings::{ADD_HEADERS, BridgeDeployment};
 
 use super::handler::{Handler, operation};
 use super::operation::{Attribute, Call, Look, Outcome};
-use crate::bridge::{Bridge, BridgeId, Control, Target, group_name, static_connectors};
+use crate::bridge::{Bridge, BridgeId, Control, Target, Trouble, group_name, static_connectors};
 use crate::context::outgoing::Forwarded;
 use crate::failure::Failure;
 
@@ -145,11 +145,23 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
         Target::Member(target) => Some(&target.member.node_id),
         Target::Configured(_) => None,
     };
+    let trouble = bridge.trouble(of.cx, of.now.wall);
+    let refusal = match trouble {
+        Some(Trouble::Refused(reason)) => Some(reason),
+        _ => None,
+    };
     Json::object([
         ("name", (&bridge.name).into()),
         ("queue", (&bridge.queue).into()),
         ("nodeID", node.into()),
         ("state", word.into()),
+        ("blocked", (trouble == Some(Trouble::Blocked)).into()),
+        ("refused", refusal.is_some().into()),
+        ("refusal", refusal.into()),
+        (
+            "forwardingAddress",
+            setting(of, |it| it.forwarding_address.as_ref().into()),
+        ),
         ("connectedTo", bridge.connected_to().into()),
         ("lastError", bridge.last_error.as_deref().into()),
         ("messagesWaiting", waiting.into()),

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{
-    AddressFullPolicy, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy, Factor,
-    PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
+    AddressFullPolicy, AddressSettings, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy,
+    Factor, PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };
 use hind_model::json::Json;
 
@@ -157,16 +157,39 @@ words!(
     RoutingType
 );
 
+fn in_its_unit(name: &str, value: Json) -> Json {
+    match value {
+        Json::Number(millis) if name == IN_SECONDS => (millis / 1_000).into(),
+        value => value,
+    }
+}
+
+/// An object of the rows of field, JSON name and value that have a value.
+fn by_xml_name(settings: &[(&str, &str, Option<Json>)]) -> Json {
+    let members = settings.iter().filter_map(|(field, name, value)| {
+        Some((field.replace('_', "-"), in_its_unit(name, value.clone()?)))
+    });
+    Json::Object(members.collect())
+}
+
 macro_rules! settings {
     ($($field:ident $name:literal,)+) => {
         /// The settings that are set, as a JSON object.
         pub(crate) fn to_json(settings: &AddressSettingsOverrides) -> Json {
             let all = [$(($name, settings.$field.as_ref().map_or(Json::Null, JsonSetting::show))),+];
             let written = all.into_iter().filter(|(_, value)| *value != Json::Null);
-            Json::object(written.map(|(name, value)| match value {
-                Json::Number(millis) if name == IN_SECONDS => (name, (millis / 1_000).into()),
-                value => (name, value),
-            }))
+            Json::object(written.map(|(name, value)| (name, in_its_unit(name, value))))
+        }
+
+        /// The settings that are set, by their names in broker.xml.
+        pub(crate) fn written(settings: &AddressSettingsOverrides) -> Json {
+            let all = [$((stringify!($field), $name, settings.$field.as_ref().map(JsonSetting::show))),+];
+            by_xml_name(&all)
+        }
+
+        /// All settings, by their names in broker.xml.
+        pub(crate) fn effective(settings: &AddressSettings) -> Json {
+            by_xml_name(&[$((stringify!($field), $name, Some(settings.$field.show()))),+])
         }
 
         /// Sets one setting; `None` if its name is unknown or its value invalid.

@@ -54,7 +54,7 @@ pub struct Operation {
 pub struct Notes {
     /// The configuration supplies the attribute's value.
     pub is_configured: bool,
-    /// Only cluster members call the operation, so the MBean lacks it.
+    /// Only cluster members or the console call the operation, so the MBean lacks it.
     pub is_internal: bool,
     /// Why the operation is not supported, or what to use in its place.
     pub refusal: Option<&'static str>,

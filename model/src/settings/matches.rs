@@ -212,6 +212,30 @@ impl<T> Matches<T> {
             .chain(self.wildcard.values())
     }
 
+    /// Every pattern as it was inserted, in the order of [`values`](Self::values).
+    #[doc(hidden)]
+    pub fn patterns(&self) -> impl Iterator<Item = String> {
+        let exact = self.exact.keys().map(|it| it.to_string());
+        let literal = self.literal.keys().map(|it| self.with_markers(it));
+        let wildcard = self.wildcard.keys().map(|it| it.pattern.to_string());
+        exact.chain(literal).chain(wildcard)
+    }
+
+    /// The patterns that match `name` as they were inserted, in the order of [`all`](Self::all).
+    #[doc(hidden)]
+    pub fn patterns_of(&self, name: &str) -> Vec<String> {
+        let exact = self.exact.get(name).map(|_| name.to_owned());
+        let literal = self.literal.get(name).map(|_| self.with_markers(name));
+        let wildcard = self.index.matching(name, &self.syntax).into_iter();
+        let wildcard = wildcard.map(|it| it.pattern.to_string());
+        exact.into_iter().chain(literal).chain(wildcard).collect()
+    }
+
+    fn with_markers(&self, name: &str) -> String {
+        let (start, end) = self.literal_markers.unzip();
+        start.into_iter().chain(name.chars()).chain(end).collect()
+    }
+
     fn within_markers<'p>(&self, pattern: &'p str) -> Option<&'p str> {
         let (start, end) = self.literal_markers?;
         pattern.strip_prefix(start)?.strip_suffix(end)

@@ -7,7 +7,7 @@ use hind_model::json::Json;
 use hind_model::management::{Answer, Caller, Fault, Kind, Query, Resource};
 
 use super::{Access, Member};
-use crate::broker::{Broker, Management, Pending};
+use crate::broker::{Broker, LogLine, Management, Pending};
 use crate::mbean::class::Class;
 use crate::mbean::naming_attributes;
 use crate::mbean::object_name::ObjectName;
@@ -35,6 +35,10 @@ impl Broker for Guarded {
         let name = self.access.names.of(resource.kind, &resource.name, &likely);
         let member = Member::call(Class::of(resource.kind), operation, &[]);
         self.access.check(caller, &name, &[member]).is_ok()
+    }
+
+    fn recent_log(&self) -> Vec<LogLine> {
+        self.broker.recent_log()
     }
 }
 

@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use hind_model::json::Json;
+
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::host::{HostRequest, Password, UserRequest, WebRequest};
@@ -11,7 +13,11 @@ use crate::management::operation::{Arguments, Call, Outcome};
 /// The maximum length of a user's name, password or list of roles.
 const BYTES_MAX: usize = 4_096;
 
+/// The operation that the console calls before it shows the log, so that the permissions and the audit log apply.
+pub(in crate::management) const READ_LOG: &str = "readLog";
+
 pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation(READ_LOG, |_, (), _| Ok(Json::Null)),
     operation("addUser", |call, (), with| {
         let password = Password {
             text: with.name(1)?,

@@ -10,6 +10,7 @@ pub(crate) mod connectors;
 mod diverts;
 mod instance;
 mod locks;
+mod matches;
 mod message_counters;
 mod mqtt_sessions;
 mod node;
@@ -23,6 +24,7 @@ use super::handler::Handler;
 
 pub(super) use attributes::ATTRIBUTES;
 pub(crate) use bridges::deployments as bridge_deployments;
+pub(super) use instance::READ_LOG;
 pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.
@@ -37,6 +39,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     scale_down::OPERATIONS,
     transactions::OPERATIONS,
     settings::OPERATIONS,
+    matches::OPERATIONS,
     diverts::OPERATIONS,
     bridges::OPERATIONS,
     locks::OPERATIONS,

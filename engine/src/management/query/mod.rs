@@ -13,6 +13,7 @@ use hind_model::ordered::OrderedMap;
 use hind_model::settings::MessageRbac;
 
 use super::audit::audit_call;
+use super::broker::READ_LOG;
 use super::handler::NO_OPERATION;
 use super::operation::{Call, Lookup, Outcome};
 use super::request::{Ask, Request};
@@ -205,7 +206,7 @@ impl Call<'_, '_> {
             Availability::Suspended => return Some(Err(availability.refusal())),
             Availability::Passive(standby) => standby,
         };
-        if operation == "listNetworkTopology" {
+        if operation == "listNetworkTopology" || operation == READ_LOG {
             return None;
         }
         let read = self.read(on, Lookup::Getter(operation));
@@ -252,7 +253,9 @@ fn message_name(resource: &api::Resource) -> String {
 /// Whether an operation only reads. Its answer does not wait for the disk, so that an operator can inspect a broker whose
 /// disk or backup is stuck.
 fn is_harmless(operation: &str) -> bool {
-    let mut prefixes = MessageRbac::VIEW.iter().chain(&["peek", "explain"]);
+    let mut prefixes = MessageRbac::VIEW
+        .iter()
+        .chain(&["peek", "explain", READ_LOG]);
     prefixes.any(|prefix| operation.starts_with(prefix))
 }
 

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Recognises a bridge that reaches its target and still forwards nothing.
+
+use super::link::{Bridge, Control};
+use crate::context::Context;
+use crate::queue::Queue;
+
+/// A connected bridge counts as blocked after this many ms without a confirmation.
+const BLOCKED_AFTER: u64 = 5_000;
+/// One attempt may fail because the target stops or fails over. This many in a row are a refusal.
+const REFUSED_AFTER: u32 = 2;
+
+/// Why a started bridge forwards nothing, although its target can be reached.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Trouble<'a> {
+    /// The target grants no credit, or confirms nothing.
+    Blocked,
+    /// The target refuses the login, the address or the next message, for this reason.
+    Refused(&'a str),
+}
+
+/// The latest attempts in a row that reached the target, and ended without a confirmed message.
+#[derive(Debug, Default)]
+pub(super) struct Refusals {
+    count: u32,
+    reason: String,
+}
+
+impl Refusals {
+    pub fn add(&mut self, reason: String) {
+        self.count = self.count.saturating_add(1);
+        self.reason = reason;
+    }
+}
+
+impl Bridge {
+    /// What keeps the bridge from forwarding at the time `wall`, in ms since 1970.
+    pub fn trouble(&self, cx: &Context, wall: u64) -> Option<Trouble<'_>> {
+        let queue = cx.state.queues.named(&self.queue);
+        let queue = queue.filter(|_| self.control == Control::Started)?;
+        if self.connected_to().is_some() {
+            if self.is_blocked(queue, wall) {
+                return Some(Trouble::Blocked);
+            }
+            // A bridge whose next message is refused connects again and again, so a connection proves nothing yet.
+            if self.has_confirmation(cx) || cx.state.message_count(queue.id()) == 0 {
+                return None;
+            }
+        }
+        let Refusals { count, reason } = &self.refusals;
+        (*count >= REFUSED_AFTER).then_some(Trouble::Refused(reason))
+    }
+
+    fn is_blocked(&self, queue: &Queue, wall: u64) -> bool {
+        let mut consumers = queue.consumers().iter();
+        let own = consumers.find(|(key, _)| Some(key.0) == self.connection());
+        let Some((_, consumer)) = own else {
+            return false;
+        };
+        let is_old = |at: u64| wall.saturating_sub(at) >= BLOCKED_AFTER;
+        let is_idle = is_old(consumer.last_delivered);
+        let is_waiting = match consumer.unsettled.iter().next() {
+            // The bridge takes new messages for as long as its window has room, so the age of the first one counts too.
+            Some(first) => {
+                let sent = queue.entry(first).map_or(0, |it| it.message.timestamp);
+                is_idle || sent > 0 && is_old(sent)
+            }
+            None => is_idle && queue.ready_len() > 0 && !consumer.can_receive(),
+        };
+        is_waiting && is_old(consumer.since.max(consumer.last_acknowledged))
+    }
+}

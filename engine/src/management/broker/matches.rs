@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The broker's operations that list the matches of address settings and security settings, which Artemis does not have.
+
+use hind_model::json::Json;
+use hind_model::ordered::OrderedSet;
+use hind_model::security::permissions::Permissions;
+use hind_model::settings::matches::Matches;
+
+use crate::context::Context;
+use crate::management::handler::{Handler, operation};
+use crate::settings::{address_json, security_json};
+use crate::storage::record::SettingKind;
+
+/// The most matches in one result.
+const MATCHES_MAX: usize = 500;
+
+pub(super) const OPERATIONS: &[Handler<()>] = &[
+    operation("listAddressSettings", |call, (), with| {
+        let (cx, address) = (&*call.router.cx, with.text(0));
+        let all = &cx.settings.address_settings;
+        let kind = SettingKind::Address;
+        let (matches, listed) = list(cx, kind, all, address, address_json::written);
+        let effective = address.map(|it| address_json::effective(&cx.settings_for(it)));
+        let result = Json::object(
+            matches
+                .into_iter()
+                .chain(effective.map(|it| ("effective", it))),
+        );
+        call.router.cx.spend(listed);
+        Ok(result.to_string().into())
+    }),
+    operation("listSecuritySettings", |call, (), with| {
+        let cx = &*call.router.cx;
+        let (kind, all) = (SettingKind::Security, &cx.settings.security);
+        let (matches, listed) = list(cx, kind, all, with.text(0), roles);
+        call.router.cx.spend(listed);
+        Ok(Json::object(matches).to_string().into())
+    }),
+];
+
+/// The members `matches` and `count`, and the number of listed matches. With an address, only its matches are listed, the
+/// most specific first.
+fn list<T>(
+    cx: &Context,
+    kind: SettingKind,
+    all: &Matches<T>,
+    address: Option<&str>,
+    show: fn(&T) -> Json,
+) -> ([(&'static str, Json); 2], u64) {
+    let (mut patterns, count) = match address {
+        Some(address) => {
+            let patterns = all.patterns_of(&cx.settings.lookup_name(address));
+            let count = patterns.len();
+            (patterns, count)
+        }
+        None => (all.patterns().take(MATCHES_MAX).collect(), all.len()),
+    };
+    patterns.truncate(MATCHES_MAX);
+    let made = OrderedSet::from_iter(cx.state.made().of(kind).map(|it| &*it.name));
+    let shown = patterns.iter().map(|pattern| {
+        let source = match made.contains(&pattern.as_str()) {
+            true => "management",
+            false => "configuration",
+        };
+        Json::object([
+            ("match", pattern.as_str().into()),
+            ("source", source.into()),
+            ("values", all.get(pattern).map_or(Json::Null, show)),
+        ])
+    });
+    let members = [
+        ("matches", Json::List(shown.collect())),
+        ("count", count.into()),
+    ];
+    (members, patterns.len() as u64)
+}
+
+/// The roles that have each permission.
+fn roles(permissions: &Permissions) -> Json {
+    Json::object(security_json::ORDER.map(|permission| {
+        let roles = permissions.roles(permission).iter().map(String::as_str);
+        (permission.xml(), Vec::from_iter(roles).into())
+    }))
+}
