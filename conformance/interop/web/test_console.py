@@ -5,23 +5,21 @@ Every test fails on a script error, a violation of the content security policy, 
 """
 
 import re
-import shutil
-from contextlib import ExitStack, contextmanager
-from urllib.parse import urlencode
+from contextlib import ExitStack
 
 import paho.mqtt.client as mqtt
 import proton
 import pytest
-from playwright.sync_api import expect, sync_playwright
+from playwright.sync_api import expect
 from proton.utils import BlockingConnection
 
-from support.broker import PASSWORD, USER, Broker, address_setting, changes, wait_until
+from support.broker import USER, address_setting, changes, wait_until
+from support.console import MARKUP, WithViewer, confirm, create_queue, execute, follow, go, log_in, outcome, press, rows, tile, watched
 from support.replicated_pair import ReplicatedPair
 from support.stomp_py import Client
 
 pytestmark = pytest.mark.exclusive
 
-MARKUP = """<img src=x onerror="alert(1)">'&amp;</td>"""
 # Each name, and how the console shows it.
 HOSTILE = {
     MARKUP: MARKUP,
@@ -30,25 +28,6 @@ HOSTILE = {
     "gpj.\u202eexe": "gpj.‹U+202E›exe",
     "long" * 2500: "long" * 30 + "…",
 }
-BROKER_BEAN = 'org.apache.activemq.artemis:broker="console"'
-expect.set_options(timeout=20_000)
-
-
-class WithViewer(Broker):
-    """An instance with the further user `viewer`, who may change nothing."""
-
-    def create(self):
-        super().create()
-        self.rewrite("artemis-users.properties", r"\Z", "\nviewer = viewer\n")
-        self.rewrite("artemis-roles.properties", r"\Z", "\nmonitor = viewer\n")
-        self.rewrite("artemis.profile", r"(HAWTIO_ROLES=['\"]?)amq", r"\1amq,monitor")
-        self.rewrite("management.xml", r'(method="(?:list|get|is|browse|count)\*" roles="amq)', r"\1,monitor")
-
-    def rewrite(self, name, pattern, replacement):
-        path = self.instance / "etc" / name
-        text, count = re.subn(pattern, replacement, path.read_text(encoding="utf-8"))
-        assert count, f"{pattern} is not in {name}"
-        path.write_text(text, encoding="utf-8")
 
 
 @pytest.fixture(scope="module")
@@ -58,53 +37,6 @@ def broker(share_broker):
         address_setting("secret", management_message_attribute_size_limit=0),
     )
     return share_broker(WithViewer, create_flags=["--no-autotune", "--name", "console"], configure=configure)
-
-
-@pytest.fixture(scope="module")
-def chromium():
-    program = shutil.which("chromium")
-    if not program:
-        pytest.skip("chromium is not installed")
-    with sync_playwright() as playwright:
-        yield playwright.chromium.launch(executable_path=program)
-
-
-@contextmanager
-def watched(chromium, broker, **options):
-    """A page that must not misbehave."""
-    broker.wait_for_web()
-    problems = []
-
-    def on_console(message):
-        # Chromium also logs the status of the pages that report a refusal.
-        if message.type in ("error", "warning") and not re.search(r"status of (401|403|404|422)", message.text):
-            problems.append(message.text)
-
-    def on_request(request):
-        if not request.url.startswith(broker.url("/")):
-            problems.append(f"a request for {request.url}")
-
-    def on_response(response):
-        if response.status >= 400 and response.request.resource_type not in ("document", "fetch"):
-            problems.append(f"status {response.status} for {response.url}")
-
-    with chromium.new_context(base_url=broker.url("/console/"), **options) as context:
-        page = context.new_page()
-        page.on("console", on_console)
-        page.on("request", on_request)
-        page.on("response", on_response)
-        page.on("pageerror", lambda error: problems.append(error.message))
-        page.on("dialog", lambda dialog: (problems.append(f"a script has opened {dialog.type}"), dialog.dismiss()))
-        yield page
-    assert not problems
-
-
-def log_in(page, user=USER, password=PASSWORD):
-    if "/login" not in page.url:
-        page.goto("")
-    page.get_by_label("User").fill(user)
-    page.get_by_label("Password").fill(password)
-    press(page, "Log in")
 
 
 @pytest.fixture
@@ -118,48 +50,6 @@ def page(chromium, broker):
 def stomp(broker):
     with Client(broker.port("stomp")) as client:
         yield client
-
-
-def execute(broker, operation, *arguments, queue=None):
-    bean = BROKER_BEAN
-    if queue:
-        bean += f',component=addresses,address="{queue}",subcomponent=queues,routing-type="anycast",queue="{queue}"'
-    answer = broker.http("/console/jolokia", {"type": "exec", "mbean": bean, "operation": operation, "arguments": arguments}).json()
-    assert answer["status"] == 200, answer
-    return answer["value"]
-
-
-def create_queue(broker, name):
-    execute(broker, "createQueue(java.lang.String,java.lang.String,java.lang.String)", name, name, "ANYCAST")
-
-
-def go(page, path, **parameters):
-    return page.goto(f"{path}?{urlencode(parameters)}")
-
-
-def press(within, label):
-    within.get_by_role("button", name=label, exact=True).click()
-
-
-def follow(within, label):
-    within.get_by_role("link", name=label, exact=True).first.click()
-
-
-def confirm(page, question):
-    expect(page.locator("#question")).to_have_text(question)
-    page.locator("#confirmation button").click()
-
-
-def outcome(page):
-    return page.get_by_role("status")
-
-
-def rows(page):
-    return page.locator("tbody tr")
-
-
-def tile(page, label):
-    return page.locator(".tiles > div").filter(has=page.get_by_text(label, exact=True)).locator(".value")
 
 
 def test_a_login_leads_to_the_page_that_was_asked_for_and_a_logout_back(chromium, broker):
@@ -185,6 +75,13 @@ def test_the_overview_shows_traffic_without_a_reload(page, stomp):
     expect(page.locator(".chart .in polyline")).to_have_attribute("points", re.compile(r"600\.0,\d\d?\.\d$"))
     expect(rows(page).filter(has_text="traffic")).to_have_count(1)
     assert page.evaluate("window.isSamePage")
+    expect(page.locator(".chart .ticks text").first).to_have_text(re.compile(r"^\d\d:\d\d$"))
+    page.keyboard.press("r")
+    strip = page.locator(".chart").first.locator(".strip").last
+    expect(strip.locator("text")).to_be_hidden()
+    strip.locator("rect").hover()
+    expect(strip.locator("text")).to_be_visible()
+    expect(strip.locator("text")).to_have_text(re.compile(r"\d\d:\d\d:\d\d UTC · In [\d.,]+ · Out 0"))
 
 
 def test_a_queue_is_created_explained_paused_purged_and_deleted(page, stomp):
@@ -237,7 +134,7 @@ def test_queues_are_searched_sorted_and_paged(page, broker, stomp):
         create_queue(broker, f"many.{number:02}")
     stomp.send("many.57", "x")
     follow(page, "Queues")
-    page.get_by_role("searchbox").fill("many.")
+    page.get_by_role("searchbox").fill("MANY.")
     expect(page.locator(".table footer")).to_contain_text("1–50 of 60")
     follow(page, "Next")
     expect(rows(page)).to_have_count(10)
@@ -421,11 +318,20 @@ def test_a_read_only_user_sees_no_buttons_and_a_forged_form_is_refused(chromium,
     stomp.subscribe("elsewhere")
     with watched(chromium, broker) as page:
         log_in(page, "viewer", "viewer")
-        for path in ("", "queues", "queue", "messages", "addresses", "address", "connections", "consumers", "mqtt", "dead-letters"):
+        for path in ("", "queues", "queue", "messages", "addresses", "address", "connections", "consumers", "mqtt", "dead-letters",
+                     "attention", "address/settings", "bridges", "diverts", "users", "permissions"):
             assert go(page, f"./{path}", name="guarded").status == 200, path
             expect(page.locator("main form[method=post], main .button, .notice.bad")).to_have_count(0)
         token = page.locator("[name=csrf]").get_attribute("value")
         assert page.request.post("queue/purge", form={"csrf": token, "name": "guarded", "confirmed": "yes"}).status == 403
+
+        go(page, "operations", kind="queue", name="guarded", q="Messages")
+        expect(rows(page).filter(has_text="listMessagesAsJSON")).to_have_count(1)
+        expect(rows(page).filter(has_text="removeAllMessages")).to_have_count(0)
+        call = {"csrf": token, "kind": "queue", "name": "guarded", "operation": "removeAllMessages", "confirmed": "yes"}
+        assert page.request.post("operation", form=call).status == 403
+        expect(page.get_by_role("link", name="Log", exact=True)).to_have_count(0)
+        assert go(page, "log").status == 403
     assert execute(broker, "countMessages()", queue="guarded") == 1
 
 
@@ -469,6 +375,15 @@ def test_a_backup_names_the_active_broker_and_shows_its_takeover(chromium, hind)
         log_in(page)
         expect(page.locator("main")).to_contain_text(f"The active broker is 127.0.0.1:{pair.primary.port('core')}.")
         expect(page.locator(".topology .link")).to_contain_text("in sync")
+        go(page, "log", q="AMQ221024")
+        expect(rows(page)).to_have_count(1)
+        with Client(pair.primary.port("stomp")) as producer:
+            for _ in range(300):
+                producer.send("inherited", "x", persistent="true")
+        follow(page, "Overview")
         pair.fail_over(kill=False)
         expect(page.locator(".alarms")).to_contain_text("Replica missing")
-        expect(tile(page, "Backlog")).to_have_text("0")
+        expect(tile(page, "Backlog")).to_have_text("300")
+        # The backlog that it has taken over is no traffic.
+        expect(tile(page, "In")).to_have_text("0/s")
+        expect(page.locator(".chart .in polyline")).to_have_attribute("points", re.compile(r"^([\d.]+,100\.0 ?)+$"))

@@ -11,8 +11,8 @@ use super::parameters::Parameters;
 use super::queues::QUEUES;
 use super::record::Record;
 use super::table::Cell;
-use super::text;
 use super::widget::{Facts, Link, Tag, Tile, Tiles};
+use super::{operations, route, text};
 
 const ADDRESSES: List = List {
     path: "/addresses",
@@ -106,14 +106,20 @@ pub async fn frame(cx: &Context<'_>, address: &Resource) -> Result<(Page, Record
         (of.flag("Paused"), "paused", "warning"),
         (of.flag("Paging"), "paging", "warning"),
     ]);
-    if cx.may(address, "sendMessage") {
-        let tab = |(label, path): (&str, &str)| {
-            Link::new(label, cx.url_of(path, &address.name)).current(path == cx.path)
-        };
-        page.tabs = [("Overview", "/address"), ("Send", "/address/send")]
-            .map(tab)
-            .into();
-    }
+    let tab = |label: &str, path: &str| {
+        Link::new(label, cx.url_of(path, &address.name)).current(path == cx.path)
+    };
+    let tabs = [
+        Some(tab("Overview", "/address")),
+        Some(tab("Settings", "/address/settings")),
+        cx.may(address, "sendMessage")
+            .then(|| tab("Send", "/address/send")),
+        route::link(cx, &address.name, ""),
+        Some(
+            Link::new("Operations", operations::url(cx, address)).current(cx.path == "/operations"),
+        ),
+    ];
+    page.tabs.extend(tabs.into_iter().flatten());
     let button = |label, path| cx.button(label, path, &Parameters::naming(&address.name));
     let buttons = [
         (
@@ -175,7 +181,7 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     page.add(&Tiles { tiles });
     let empty = "No queue is bound to this address.";
     if let Ok(queues) = QUEUES.excerpt(cx, "address", &address.name, empty).await {
-        page.add(&queues);
+        page.add(&queues.without(&["Address"]));
     }
     let facts = [
         ("Name", text::line(&address.name, 1_000)),
@@ -191,6 +197,6 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
         ),
         ("Duplicate IDs", count("CurrentDuplicateIdCacheSize")),
     ];
-    page.parts.push(Facts::of("Settings", facts));
+    page.parts.push(Facts::of("Address", facts));
     Ok(page)
 }

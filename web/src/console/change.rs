@@ -13,7 +13,8 @@ use super::text;
 use super::widget::{Button, Notice};
 
 /// The pages that a change may be told to return to.
-const RETURNS: [&str; 5] = [
+const RETURNS: [&str; 6] = [
+    "/connection",
     "/connections",
     "/consumers",
     "/mqtt",
@@ -45,11 +46,30 @@ struct Change {
     destination: Option<String>,
 }
 
+/// What the user must confirm.
 #[derive(Debug)]
-struct Question {
-    title: String,
-    consequence: String,
-    verb: &'static str,
+pub struct Question {
+    pub title: String,
+    pub consequence: String,
+    /// The label of the button.
+    pub verb: &'static str,
+}
+
+impl Question {
+    /// The page that asks it, unless the request is its confirmation. `cancel` is the URL to go back to.
+    pub fn unanswered(&self, cx: &Context<'_>, cancel: &str) -> Option<Page> {
+        if !cx.parameters.get("confirmed").is_empty() {
+            return None;
+        }
+        let confirmed = cx.parameters.clone().with("confirmed", "yes");
+        let mut page = Page::new("", "Confirm");
+        page.add(&Confirmation {
+            question: self,
+            button: cx.button(self.verb, cx.path, &confirmed).destructive(),
+            cancel,
+        });
+        Some(page)
+    }
 }
 
 #[derive(Debug)]
@@ -82,19 +102,15 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
             }
         },
         ("/node", "forget") => Some(forget_node(cx)),
+        ("/bridge", verb) => of_bridge(cx, verb),
+        ("/divert", "delete") => Some(delete_divert(cx)),
+        ("/user", "remove") => Some(remove_user(cx)),
         _ => of_client(cx),
     };
     let change = change.ok_or_else(|| Fault::new(Cause::NoResource, "There is no such action."))?;
     if let Some(question) = &change.question
-        && cx.parameters.get("confirmed").is_empty()
+        && let Some(page) = question.unanswered(cx, &change.origin)
     {
-        let confirmed = cx.parameters.clone().with("confirmed", "yes");
-        let mut page = Page::new("", "Confirm");
-        page.add(&Confirmation {
-            question,
-            button: cx.button(question.verb, cx.path, &confirmed).destructive(),
-            cancel: &change.origin,
-        });
         return Ok(Outcome::Page(Box::new(page)));
     }
     change.carry_out(cx).await
@@ -241,6 +257,55 @@ fn forget_node(cx: &Context<'_>) -> Change {
         format!("Forget the node {}?", text::name(node)),
         consequence,
     )
+}
+
+fn of_bridge(cx: &Context<'_>, verb: &str) -> Option<Change> {
+    let verbs = [
+        ("start", "Started"),
+        ("stop", "Stopped"),
+        ("resume", "Resumed"),
+    ];
+    let (operation, done) = verbs.into_iter().find(|(own, _)| *own == verb)?;
+    let bridge = Resource::new(Kind::Bridge, cx.parameters.get("bridge"));
+    let report = Report::Sentence(format!("{done} {}.", text::name(&bridge.name)));
+    Some(Change::new(
+        bridge,
+        operation,
+        Vec::new(),
+        report,
+        origin(cx, "/bridges"),
+    ))
+}
+
+fn delete_divert(cx: &Context<'_>) -> Change {
+    let divert = cx.parameters.get("divert");
+    let (name, back) = (text::name(divert), origin(cx, "/diverts"));
+    let report = Report::Sentence(format!("Deleted {name}."));
+    let change = Change::new(
+        Resource::broker(),
+        "destroyDivert",
+        vec![divert.into()],
+        report,
+        back,
+    );
+    let consequence = "New messages are no longer diverted. A divert of broker.xml returns when that file is loaded again.";
+    change.asking("Delete", format!("Delete the divert {name}?"), consequence)
+}
+
+fn remove_user(cx: &Context<'_>) -> Change {
+    let user = cx.parameters.get("user");
+    let (name, back) = (text::name(user), cx.plain_url("/users"));
+    let report = Report::Sentence(format!("Removed {name}."));
+    let change = Change::new(
+        Resource::broker(),
+        "removeUser",
+        vec![user.into()],
+        report,
+        back,
+    );
+    let consequence =
+        "The user is removed from the users file and the roles file, and can no longer log in.";
+    change.asking("Remove", format!("Remove the user {name}?"), consequence)
 }
 
 fn of_client(cx: &Context<'_>) -> Option<Change> {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The charts of rates and backlog, as SVG that needs neither script nor inline styles.
 
+use std::time::UNIX_EPOCH;
+
 use askama::Template;
 
 use super::context::Context;
@@ -19,18 +21,25 @@ struct Range {
     key: &'static str,
     span: u64,
     step: u64,
+    /// The distance of the clock times on the axis.
+    tick: u64,
 }
 
-const DEFAULT: Range = range("", 300_000, 5_000);
+const DEFAULT: Range = range("", 300_000, 5_000, 60_000);
 const RANGES: [Range; 4] = [
-    range("minute", 60_000, 2_000),
+    range("minute", 60_000, 2_000, 15_000),
     DEFAULT,
-    range("hour", QUEUE_SPAN, 60_000),
-    range("day", BROKER_SPAN, 900_000),
+    range("hour", QUEUE_SPAN, 60_000, 900_000),
+    range("day", BROKER_SPAN, 900_000, 6 * QUEUE_SPAN),
 ];
 
-const fn range(key: &'static str, span: u64, step: u64) -> Range {
-    Range { key, span, step }
+const fn range(key: &'static str, span: u64, step: u64, tick: u64) -> Range {
+    Range {
+        key,
+        span,
+        step,
+        tick,
+    }
 }
 
 /// Both charts, and the choice of their range.
@@ -39,6 +48,8 @@ const fn range(key: &'static str, span: u64, step: u64) -> Range {
 pub struct Charts {
     ranges: Vec<Link>,
     span: String,
+    /// The clock times of the axis, each with its place in percent.
+    ticks: Vec<(String, String)>,
     charts: [Chart; 2],
 }
 
@@ -48,8 +59,19 @@ struct Chart {
     /// The labels of the top and the middle of the axis.
     axis: [String; 2],
     lines: Vec<Line>,
-    /// A strip for each time, whose tooltip has the values: left edge, width and text.
-    strips: Vec<(String, String, String)>,
+    strips: Vec<Strip>,
+}
+
+/// The part of a chart that shows the values of one time while the pointer is over it. Places are in percent.
+#[derive(Debug)]
+struct Strip {
+    left: String,
+    width: String,
+    x: String,
+    is_right: bool,
+    /// The class of each line, and its height.
+    dots: Vec<(&'static str, String)>,
+    values: String,
 }
 
 #[derive(Debug)]
@@ -74,6 +96,9 @@ impl Charts {
         let chosen = chosen.unwrap_or(DEFAULT);
         let label = |range: Range| text::duration(range.span / 1_000);
         let times = chosen.times(series);
+        let wall = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
+        let age = times.last().map_or(0, |last| cx.now.saturating_sub(*last));
+        let end = wall.saturating_sub(age);
         let rate = |counter: Counter, time| series.rate_before(counter, time, chosen.step);
         let rates: [Values<'_>; 2] = [
             ("In", "in", &|time| rate(|it| it.added, time)),
@@ -87,9 +112,10 @@ impl Charts {
                 .map(|range| cx.choice(&label(range), "range", range.key))
                 .collect(),
             span: label(chosen),
+            ticks: chosen.ticks(end),
             charts: [
-                Chart::new("Messages per second", chosen, &times, &rates),
-                Chart::new("Backlog", chosen, &times, &[backlog]),
+                Chart::new("Messages per second", chosen, end, &times, &rates),
+                Chart::new("Backlog", chosen, end, &times, &[backlog]),
             ],
         }
     }
@@ -108,6 +134,20 @@ pub fn rate_tiles(series: &Series) -> [Tile; 2] {
 }
 
 impl Range {
+    /// The round clock times in the span before `end`, which is in ms since 1970. None is so near an edge that it would stick out.
+    fn ticks(self, end: u64) -> Vec<(String, String)> {
+        let numbers = end.saturating_sub(self.span).div_ceil(self.tick)..=end / self.tick;
+        let ticks = numbers.filter_map(|number| {
+            let wall = number * self.tick;
+            let x = 100.0 * (1.0 - (end - wall) as f64 / self.span as f64);
+            let clock = text::clock(wall, self.tick < 60_000);
+            (3.0..=97.0)
+                .contains(&x)
+                .then(|| (format!("{x:.1}"), clock))
+        });
+        ticks.collect()
+    }
+
     /// Multiples of the step, so that a line keeps its shape as it moves, and the ends of the series.
     fn times(self, series: &Series) -> Vec<u64> {
         let Some((first, last)) = series.extent() else {
@@ -122,7 +162,14 @@ impl Range {
 }
 
 impl Chart {
-    fn new(title: &'static str, range: Range, times: &[u64], lines: &[Values<'_>]) -> Self {
+    /// `end` is the last of the `times` in ms since 1970.
+    fn new(
+        title: &'static str,
+        range: Range,
+        end: u64,
+        times: &[u64],
+        lines: &[Values<'_>],
+    ) -> Self {
         let last = times.last().copied().unwrap_or(0);
         let x = |time: u64| WIDTH * (1.0 - (last - time) as f64 / range.span as f64);
         let all = lines
@@ -149,18 +196,22 @@ impl Chart {
             }
         };
         let strips = times.iter().zip(times.iter().skip(1)).map(|(&from, &to)| {
+            let (left, right) = (x(from) / WIDTH * 100.0, x(to) / WIDTH * 100.0);
             let values = lines
                 .iter()
-                .map(|(label, _, value)| format!("{label}: {}", text::rate(value(to))));
-            let (ago, values) = (
-                text::duration((last - to) / 1_000),
-                Vec::from_iter(values).join(", "),
-            );
-            (
-                format!("{:.1}", x(from)),
-                format!("{:.1}", x(to) - x(from)),
-                format!("{values} ({ago} ago)"),
-            )
+                .map(|(label, _, value)| format!(" · {label} {}", text::rate(value(to))));
+            let clock = text::clock(end.saturating_sub(last - to), range.step < 60_000);
+            let dot = |&(_, class, value): &Values<'_>| {
+                Some((class, format!("{:.1}", 100.0 * (1.0 - value(to)? / top))))
+            };
+            Strip {
+                left: format!("{left:.2}"),
+                width: format!("{:.2}", right - left),
+                x: format!("{right:.2}"),
+                is_right: right > 50.0,
+                dots: lines.iter().filter_map(dot).collect(),
+                values: format!("{clock} UTC{}", String::from_iter(values)),
+            }
         });
         Self {
             title,
@@ -195,8 +246,24 @@ mod tests {
     #[test]
     fn a_line_ends_at_the_right_edge_and_skips_unknown_values() {
         let value = |time: u64| (time > 0).then_some(time as f64 / 100_000.0);
-        let chart = Chart::new("", DEFAULT, &[0, 150_000, 300_000], &[("In", "in", &value)]);
+        let chart = Chart::new(
+            "",
+            DEFAULT,
+            3_600_000,
+            &[0, 150_000, 300_000],
+            &[("In", "in", &value)],
+        );
         assert_eq!(chart.lines[0].points, "300.0,62.5 600.0,25.0");
-        assert_eq!(chart.strips[0].2, "In: 1.5 (2 min 30 s ago)");
+        assert_eq!(chart.strips[0].values, "00:57:30 UTC · In 1.5");
+    }
+
+    #[test]
+    fn the_axis_has_round_clock_times() {
+        let ticks = DEFAULT.ticks(3_630_000).into_iter();
+        let ticks = Vec::from_iter(ticks.map(|(x, clock)| format!("{clock}@{x}")));
+        assert_eq!(
+            ticks.join(" "),
+            "00:56@10.0 00:57@30.0 00:58@50.0 00:59@70.0 01:00@90.0"
+        );
     }
 }

@@ -8,10 +8,11 @@ use hind_model::management::Resource;
 
 use super::context::Context;
 use super::list::{List, column, numbers};
+use super::parameters::Parameters;
 use super::record::Record;
 use super::table::Cell;
 use super::text;
-use super::widget::Tag;
+use super::widget::{Button, Tag};
 
 pub const CONNECTIONS: List = List {
     path: "/connections",
@@ -26,8 +27,8 @@ pub const CONNECTIONS: List = List {
     views: &[],
     columns: &[
         column("Client address", "remoteAddress", |cx, row| {
-            let remote = row.text("remoteAddress");
-            Cell::plain(&remote).linked(CONSUMERS.url_where(cx, "remoteAddress", &remote))
+            Cell::plain(row.text("remoteAddress"))
+                .linked(connection_url(cx, &row.text("connectionID")))
         }),
         column("Protocol", "protocol", |_, row| {
             Cell::plain(row.text("protocol"))
@@ -43,7 +44,9 @@ pub const CONNECTIONS: List = List {
         column("Connected", "connectionID", |_, row| {
             Cell::plain(text::java_date(&row.text("creationTime"))).styled("minor")
         }),
-        column("", "", |cx, row| close_connection(cx, row, "remoteAddress")),
+        column("", "", |cx, row| {
+            Cell::buttons(close_button(cx, "Close", row, "remoteAddress"))
+        }),
     ],
     empty: "No client is connected.",
 };
@@ -142,16 +145,20 @@ pub const MQTT_SESSIONS: List = List {
         ("Offline", ("connected", "EQUALS", "false")),
     ],
     columns: &[
-        column("Client ID", "clientID", |_, row| {
+        column("Client ID", "clientID", |cx, row| {
             let tags = Tag::those([
                 (row.flag("connected"), "online", "good"),
                 (!row.flag("connected"), "offline", "warning"),
                 (row.flag("will"), "will", ""),
             ]);
-            Cell::name(&row.text("clientID")).tagged(tags)
+            let cell = Cell::name(&row.text("clientID")).tagged(tags);
+            match row.flag("connected") {
+                true => cell.linked(connection_url(cx, &row.text("connectionID"))),
+                false => cell,
+            }
         }),
         column("Topic filters", "", |_, row| {
-            let filters = Vec::from_iter(row.list("topicFilters").iter().map(|it| it.0.to_word()));
+            let filters = row.words("topicFilters");
             let more = if row.number("subscriptionCount") > filters.len() as u64 {
                 ", …"
             } else {
@@ -177,7 +184,7 @@ pub const MQTT_SESSIONS: List = List {
         }),
         column("", "", |cx, row| {
             if row.flag("connected") {
-                return close_connection(cx, row, "clientID");
+                return Cell::buttons(close_button(cx, "Close", row, "clientID"));
             }
             let fixed = cx.returning().with("client", &row.text("clientID"));
             let button = cx.button("Delete", "/mqtt/delete", &fixed).destructive();
@@ -191,8 +198,14 @@ pub const MQTT_SESSIONS: List = List {
 };
 
 fn connection_cell(cx: &Context<'_>, row: &Record) -> Cell {
-    let remote = row.text("remoteAddress");
-    Cell::plain(&remote).linked(CONNECTIONS.url_where(cx, "remoteAddress", &remote))
+    let session = row.text("session");
+    // A session's id begins with that of its connection.
+    let id = session.split('-').next().unwrap_or_default();
+    Cell::plain(row.text("remoteAddress")).linked(connection_url(cx, id))
+}
+
+fn connection_url(cx: &Context<'_>, id: &str) -> String {
+    cx.url("/connection", &Parameters::default().with("id", id))
 }
 
 fn age_cell(row: &Record, field: &str) -> Cell {
@@ -210,18 +223,21 @@ fn time_cell(row: &Record, field: &str) -> Cell {
     Cell::plain(text::time(row.number(field))).styled("minor")
 }
 
-/// The button that closes a row's connection. The confirmation names it by the field `label`.
-fn close_connection(cx: &Context<'_>, row: &Record, label: &str) -> Cell {
-    let fixed = cx
-        .returning()
-        .with("from", cx.path)
-        .with("id", &row.text("connectionID"));
-    let fixed = fixed.with("label", &text::name(&row.text(label)));
-    let button = cx
-        .button("Close", "/connection/close", &fixed)
-        .destructive();
-    Cell::buttons(
-        cx.may(&Resource::broker(), "closeConnectionWithID")
-            .then_some(button),
-    )
+/// The button that closes a row's connection, if the user may. The confirmation names it by the field `naming`.
+pub fn close_button(
+    cx: &Context<'_>,
+    label: &'static str,
+    row: &Record,
+    naming: &str,
+) -> Option<Button> {
+    let origin = match cx.path {
+        // That page ends with its connection.
+        "/connection" => Parameters::default().with("from", CONNECTIONS.path),
+        path => cx.returning().with("from", path),
+    };
+    let fixed = origin.with("id", &row.text("connectionID"));
+    let fixed = fixed.with("label", &text::name(&row.text(naming)));
+    let button = cx.button(label, "/connection/close", &fixed).destructive();
+    cx.may(&Resource::broker(), "closeConnectionWithID")
+        .then_some(button)
 }

@@ -109,6 +109,12 @@ impl Context<'_> {
         found.ok_or_else(|| Fault::new(Cause::NoResource, text))
     }
 
+    /// Calls an operation of the broker that returns JSON as text.
+    pub async fn ask(&self, operation: &str, with: Vec<Json>) -> Result<Record, Fault> {
+        let broker = Resource::broker();
+        Record::parse(&self.management.invoke(&broker, operation, with).await?)
+    }
+
     /// Reads attributes.
     pub async fn read(&self, resource: &Resource, attributes: &[&str]) -> Result<Record, Fault> {
         let values = self.management.read(resource, attributes).await?;

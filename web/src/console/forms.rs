@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The forms that create a queue or an address and send a message. A form that fails is shown again as it was filled in.
+//! The forms that create a queue, an address or a user, and send a message. A form that fails is shown again as it was filled in.
 
-use askama::Template;
 use hind_model::address::name::split_fqqn;
 use hind_model::json::Json;
 use hind_model::management::{Cause, Fault, Kind, Resource};
@@ -10,8 +9,8 @@ use http::StatusCode;
 
 use super::change::Outcome;
 use super::context::{Context, invalid, path_of};
+use super::field::{Field, Fields, Input, field};
 use super::page::Page;
-use super::parameters::Parameters;
 use super::record::Record;
 use super::widget::{Link, Notice};
 use super::{addresses, queues, text};
@@ -21,35 +20,10 @@ use super::{addresses, queues, text};
 pub enum Form {
     NewQueue,
     NewAddress,
+    NewUser,
+    ChangedUser,
     /// Sends to a queue or an address.
     Send(Kind),
-}
-
-#[derive(Debug)]
-struct Field {
-    name: &'static str,
-    label: &'static str,
-    hint: &'static str,
-    input: Input,
-}
-
-#[derive(Debug)]
-enum Input {
-    Required,
-    Optional,
-    /// With this many rows.
-    Lines(u8),
-    /// Values and labels; the first is the default.
-    Choice(&'static [(&'static str, &'static str)]),
-}
-
-const fn field(name: &'static str, label: &'static str, input: Input, hint: &'static str) -> Field {
-    Field {
-        name,
-        label,
-        hint,
-        input,
-    }
 }
 
 const ANYCAST: (&str, &str) = ("ANYCAST", "Anycast: each message goes to one queue");
@@ -117,21 +91,28 @@ const SEND: &[Field] = &[
     DURABLE,
 ];
 
-#[derive(Template, Debug)]
-#[template(path = "form.html")]
-struct View<'a> {
-    action: String,
-    token: &'a str,
-    fields: &'static [Field],
-    values: &'a Parameters,
-    submit: &'static str,
-}
-
-impl View<'_> {
-    fn is_chosen(&self, field: &str, value: &str) -> bool {
-        self.values.get(field) == value
-    }
-}
+const USER_NAME: Field = field("user", "Name", Input::Required, "");
+const ROLES: Field = field("roles", "Roles", Input::Required, "Separated by commas.");
+const NEW_USER: &[Field] = &[
+    USER_NAME,
+    field(
+        "password",
+        "Password",
+        Input::Secret,
+        "It is stored as a hash.",
+    ),
+    ROLES,
+];
+const CHANGED_USER: &[Field] = &[
+    USER_NAME,
+    field(
+        "password",
+        "New password",
+        Input::Secret,
+        "The password stays if this is empty.",
+    ),
+    ROLES,
+];
 
 impl Form {
     /// The form at a path.
@@ -139,6 +120,8 @@ impl Form {
         Some(match path {
             "/queue/new" => Self::NewQueue,
             "/address/new" => Self::NewAddress,
+            "/user/new" => Self::NewUser,
+            "/user/change" => Self::ChangedUser,
             "/queue/send" => Self::Send(Kind::Queue),
             "/address/send" => Self::Send(Kind::Address),
             _ => return None,
@@ -163,6 +146,16 @@ impl Form {
                 NEW_ADDRESS,
                 "Create address",
             ),
+            Self::NewUser => (
+                creating("/users", "Users", "New user"),
+                NEW_USER,
+                "Create user",
+            ),
+            Self::ChangedUser => (
+                creating("/users", "Users", "Change a user"),
+                CHANGED_USER,
+                "Save",
+            ),
             Self::Send(kind) => {
                 let target = cx.subject(kind).await?;
                 action = cx.url_of(cx.path, &target.name);
@@ -177,13 +170,7 @@ impl Form {
             page.status = StatusCode::UNPROCESSABLE_ENTITY;
             page.add(&Notice::failure(&error.message));
         }
-        page.add(&View {
-            action,
-            token: cx.visit.token,
-            fields,
-            values: &cx.parameters,
-            submit,
-        });
+        page.add(&Fields::posted(cx, action, fields, submit));
         Ok(page)
     }
 
@@ -192,6 +179,8 @@ impl Form {
         let result = match self {
             Self::NewQueue => create_queue(cx).await,
             Self::NewAddress => create_address(cx).await,
+            Self::NewUser => save_user(cx, "addUser", "Created").await,
+            Self::ChangedUser => save_user(cx, "resetUser", "Changed").await,
             Self::Send(kind) => send(cx, kind).await,
         };
         match result {
@@ -252,22 +241,41 @@ async fn create_address(cx: &Context<'_>) -> Done {
     ))
 }
 
+/// Adds a user, or changes one.
+async fn save_user(cx: &Context<'_>, operation: &str, done: &str) -> Done {
+    let name = required(cx, "user")?;
+    let password = Some(cx.parameters.get("password")).filter(|it| !it.is_empty());
+    if password.is_none() && operation == "addUser" {
+        return Err(invalid("Enter a password."));
+    }
+    let roles = cx.parameters.get("roles").split(',').map(str::trim);
+    let roles = Vec::from_iter(roles.filter(|it| !it.is_empty())).join(",");
+    if roles.is_empty() {
+        return Err(invalid("Enter at least one role."));
+    }
+    let with = vec![name.into(), password.into(), roles.into(), false.into()];
+    cx.management
+        .invoke(&Resource::broker(), operation, with)
+        .await?;
+    Ok((
+        cx.plain_url("/users"),
+        format!("{done} {}.", text::name(name)),
+    ))
+}
+
+/// Reads one `name=value` from each line.
+pub fn properties(lines: &str) -> Result<Vec<(&str, &str)>, Fault> {
+    let lines = lines.lines().filter(|line| !line.trim().is_empty());
+    let properties = lines.map(|line| match line.split_once('=') {
+        Some((name, value)) if !name.trim().is_empty() => Ok((name.trim(), value.trim())),
+        _ => Err(invalid(format!("Write the property {line} as name=value."))),
+    });
+    properties.collect()
+}
+
 async fn send(cx: &Context<'_>, kind: Kind) -> Done {
     let target = cx.subject(kind).await?;
-    let mut properties = Vec::new();
-    for line in cx
-        .parameters
-        .get("properties")
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-    {
-        let property = line
-            .split_once('=')
-            .filter(|(name, _)| !name.trim().is_empty());
-        let (name, value) =
-            property.ok_or_else(|| invalid(format!("Write the property {line} as name=value.")))?;
-        properties.push((name.trim(), value.trim().into()));
-    }
+    let properties = properties(cx.parameters.get("properties"))?.into_iter();
     let body = cx.parameters.get("body");
     let (body_kind, body) = match cx.parameters.get("type") {
         "bytes" => (message::Kind::Bytes, body.split_whitespace().collect()),
@@ -275,7 +283,7 @@ async fn send(cx: &Context<'_>, kind: Kind) -> Done {
         _ => (message::Kind::Text, body.replace("\r\n", "\n")),
     };
     let with = vec![
-        Json::object(properties),
+        Json::object(properties.map(|(name, value)| (name, value.into()))),
         (body_kind as u8).into(),
         body.into(),
         (cx.parameters.get("durable") != "false").into(),

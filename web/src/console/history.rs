@@ -50,6 +50,14 @@ pub struct Series {
 }
 
 impl Series {
+    /// The broker has been active since this time. If that is after the last point, the next counters are no rise: a broker
+    /// that takes over or restarts counts its whole backlog as added.
+    fn serves_since(&mut self, since: u64) {
+        if self.extent().is_some_and(|(_, last)| last < since) {
+            (self.reported.added, self.reported.acknowledged) = (u64::MAX, u64::MAX);
+        }
+    }
+
     /// Adds a point, and forgets those older than `span`.
     pub fn record(&mut self, now: u64, reported: Counters, span: u64) {
         let mut counters = reported;
@@ -118,6 +126,12 @@ pub struct History {
 }
 
 impl History {
+    /// Notes when the broker last became active.
+    pub fn serves_since(&mut self, since: u64) {
+        let all = self.queues.values_mut().chain([&mut self.broker]);
+        all.for_each(|series| series.serves_since(since));
+    }
+
     /// Adds a point to a queue's series.
     pub fn record_queue(&mut self, name: &str, now: u64, counters: Counters) -> &Series {
         let key = digest(name);
@@ -157,6 +171,20 @@ mod tests {
         assert_eq!(rate_after(7_000, 5), Some(0.0));
         assert_eq!(rate_after(12_000, 105), Some(20.0));
         assert_eq!(rate_after(900_000, 200), None);
+    }
+
+    #[test]
+    fn the_backlog_of_a_broker_that_has_become_active_again_is_no_rate() {
+        let mut history = History::default();
+        let mut rate_after = |since, now, count| {
+            history.serves_since(since);
+            history
+                .record_queue("q", now, added(count))
+                .rate(|it| it.added)
+        };
+        assert_eq!(rate_after(0, 1_000, 10), None);
+        assert_eq!(rate_after(4_000, 6_000, 90_000), Some(0.0));
+        assert_eq!(rate_after(4_000, 11_000, 90_050), Some(10.0));
     }
 
     #[test]

@@ -2,13 +2,13 @@
 //! Tables of the broker's `list…` operations, which search, sort and page in the node.
 
 use hind_model::json::Json;
-use hind_model::management::{Fault, Resource};
+use hind_model::management::Fault;
 
 use super::context::Context;
 use super::page::Page;
 use super::parameters::{LINKED_MAX, Parameters};
 use super::record::Record;
-use super::table::{Cell, Heading, PAGE_SIZE, Search, Table};
+use super::table::{Cell, Heading, NO_MATCH, PAGE_SIZE, Search, Table};
 use super::text;
 use super::widget::Link;
 
@@ -72,6 +72,19 @@ pub struct Selection<'a> {
     pub size: u64,
 }
 
+impl<'a> Selection<'a> {
+    /// The first rows in rising order.
+    pub fn first(size: u64, sorted_by: &'a str, filter: Option<Filter<'a>>) -> Self {
+        Self {
+            filter,
+            sorted_by,
+            is_descending: false,
+            page: 1,
+            size,
+        }
+    }
+}
+
 impl List {
     /// The list's own page.
     pub async fn page(&self, cx: &Context<'_>) -> Result<Page, Fault> {
@@ -81,7 +94,7 @@ impl List {
             column.make_sortable(cx, selection, heading);
         }
         if selection.filter.is_some() {
-            table.empty = "Nothing matches. A search is case-sensitive.".to_owned();
+            table.empty = NO_MATCH.to_owned();
         }
         table.paginate(cx, Some(total), selection.page * PAGE_SIZE < total);
         let mut page = Page::new(self.path, self.title);
@@ -91,7 +104,7 @@ impl List {
         Ok(page)
     }
 
-    /// The first rows whose `field` has this value, for the page of a queue or an address.
+    /// The first rows whose `field` has this value, for the page of a queue, an address or a connection.
     pub async fn excerpt(
         &self,
         cx: &Context<'_>,
@@ -99,13 +112,7 @@ impl List {
         value: &str,
         empty: &str,
     ) -> Result<Table, Fault> {
-        let selection = Selection {
-            filter: Some((field, "EQUALS", value)),
-            sorted_by: self.columns[0].field,
-            is_descending: false,
-            page: 1,
-            size: 20,
-        };
+        let selection = Selection::first(20, self.columns[0].field, Some((field, "EQUALS", value)));
         let (mut table, total) = self.table(cx, selection).await?;
         (table.title, table.empty) = (self.title.to_owned(), empty.to_owned());
         if total > selection.size {
@@ -124,11 +131,11 @@ impl List {
     }
 
     /// The selected rows, and the number of all that match the filter.
-    pub async fn table(
+    pub async fn rows(
         &self,
         cx: &Context<'_>,
         selection: Selection<'_>,
-    ) -> Result<(Table, u64), Fault> {
+    ) -> Result<(Vec<Record>, u64), Fault> {
         let (field, operation, value) = selection.filter.unwrap_or_default();
         let order = if selection.is_descending {
             "desc"
@@ -139,6 +146,7 @@ impl List {
             ("field", field.into()),
             ("operation", operation.into()),
             ("value", value.into()),
+            ("ignoreCase", (operation == "CONTAINS").into()),
             ("sortField", selection.sorted_by.into()),
             ("sortOrder", order.into()),
         ]);
@@ -147,22 +155,28 @@ impl List {
             selection.page.into(),
             selection.size.into(),
         ];
-        let result = cx
-            .management
-            .invoke(&Resource::broker(), self.operation, with)
-            .await?;
-        let result = Record::parse(&result)?;
+        let result = cx.ask(self.operation, with).await?;
+        Ok((result.list("data"), result.number("count")))
+    }
+
+    /// As [`List::rows`], as a table.
+    pub async fn table(
+        &self,
+        cx: &Context<'_>,
+        selection: Selection<'_>,
+    ) -> Result<(Table, u64), Fault> {
+        let (rows, total) = self.rows(cx, selection).await?;
         let columns = || self.columns.iter();
         let cells = |row: &Record| columns().map(|it| (it.render)(cx, row)).collect();
         let table = Table {
             headings: columns()
                 .map(|it| Heading::fixed(it.label, it.is_numeric))
                 .collect(),
-            rows: result.list("data").iter().map(cells).collect(),
+            rows: rows.iter().map(cells).collect(),
             empty: self.empty.to_owned(),
             ..Table::default()
         };
-        Ok((table, result.number("count")))
+        Ok((table, total))
     }
 
     fn selection<'a>(&self, parameters: &'a Parameters) -> Selection<'a> {

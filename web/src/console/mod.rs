@@ -7,30 +7,41 @@
 mod addresses;
 mod assets;
 mod body;
+mod bridges;
 mod change;
 mod chart;
 mod clients;
+mod connection;
 mod content;
 mod context;
 mod dead_letters;
+mod diverts;
 #[doc(hidden)]
 pub mod download;
+mod field;
+mod findings;
 mod forms;
 mod history;
 mod list;
+mod log;
 mod messages;
+mod operations;
 mod overview;
 mod page;
 mod parameters;
+mod prose;
 mod queues;
 mod record;
+mod route;
 mod sampler;
+mod settings;
 mod table;
 #[cfg(test)]
 mod tests;
 mod text;
 mod topology;
 mod typed_body;
+mod users;
 mod widget;
 
 use std::collections::VecDeque;
@@ -187,36 +198,57 @@ impl Console {
 
 async fn get(cx: &Context<'_>) -> Result<Page, Fault> {
     let status = cx.visit.status;
-    if status.role != Role::Active || status.is_turn_stuck() {
+    if status.is_turn_stuck() || status.role != Role::Active && cx.path != "/log" {
         return Ok(overview::inactive(cx));
     }
-    let page = match cx.path {
+    match content(cx).await {
+        Ok(page) => Ok(Page {
+            alarm: bridges::alarm(cx).await,
+            ..page
+        }),
+        Err(fault) if fault.cause == Cause::Passive => Ok(overview::inactive(cx)),
+        Err(fault) => Err(fault),
+    }
+}
+
+async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
+    match cx.path {
         "" | "/" => overview::page(cx).await,
+        "/attention" => findings::page(cx).await,
         "/queues" => queues::list(cx).await,
         "/queue" => queues::page(cx).await,
         "/messages" => messages::list(cx).await,
         "/message" => messages::page(cx).await,
         "/addresses" => addresses::list(cx).await,
         "/address" => addresses::page(cx).await,
+        "/address/settings" => settings::of_address(cx).await,
+        "/route" => route::page(cx).await,
         "/dead-letters" => dead_letters::page(cx).await,
         "/connections" => clients::CONNECTIONS.page(cx).await,
+        "/connection" => connection::page(cx).await,
+        "/sessions" => connection::sessions(cx).await,
         "/consumers" => clients::CONSUMERS.page(cx).await,
         "/producers" => clients::PRODUCERS.page(cx).await,
         "/mqtt" => clients::MQTT_SESSIONS.page(cx).await,
+        "/bridges" => bridges::page(cx).await,
+        "/diverts" => diverts::page(cx).await,
+        "/settings" => settings::page(cx).await,
+        "/users" => users::page(cx).await,
+        "/permissions" => users::permissions(cx).await,
+        "/log" => log::page(cx).await,
+        "/operations" => operations::page(cx).await,
+        "/operation" => operations::call::page(cx).await,
         path => match Form::at(path) {
             Some(form) => form.page(cx, None).await,
             None => Err(Fault::new(Cause::NoResource, "There is no such page.")),
         },
-    };
-    match page {
-        Err(fault) if fault.cause == Cause::Passive => Ok(overview::inactive(cx)),
-        page => page,
     }
 }
 
 async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
     match Form::at(cx.path) {
         Some(form) => form.post(cx).await,
+        None if cx.path == "/operation" => operations::call::post(cx).await,
         None => change::post(cx).await,
     }
 }

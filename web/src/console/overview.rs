@@ -1,44 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The first page: traffic, resources, the longest queues and the topology.
+//! The first page: what needs attention, traffic, resources, the longest queues and the topology.
 
 use hind_model::management::{Fault, Resource};
 
 use super::chart::{Charts, rate_tiles};
 use super::context::{Context, lock};
-use super::history::{BROKER_SPAN, Counters};
+use super::history::BROKER_SPAN;
 use super::list::Selection;
 use super::page::Page;
 use super::queues::QUEUES;
 use super::record::Record;
 use super::table::{Cell, Heading, Table};
-use super::text;
-use super::topology::Topology;
+use super::topology::{Neighbours, Topology};
 use super::widget::{Columns, Facts, Html, Link, Notice, Tile, Tiles};
+use super::{findings, sampler, text};
 use crate::bridges::BridgeState;
 use crate::status::{AcceptorState, Replica, Role, Status};
 
-const ATTRIBUTES: &[&str] = &[
-    "TotalMessagesAdded",
-    "TotalMessagesAcknowledged",
-    "TotalMessageCount",
-    "QueueCount",
-    "ConnectionCount",
-    "TotalConsumerCount",
-];
+const ATTRIBUTES: &[&str] = &["QueueCount", "ConnectionCount", "TotalConsumerCount"];
 
 /// The overview of an active broker.
 pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     let broker = cx.read(&Resource::broker(), ATTRIBUTES).await?;
-    let counters = Counters {
-        added: broker.number("TotalMessagesAdded"),
-        acknowledged: broker.number("TotalMessagesAcknowledged"),
-        backlog: broker.number("TotalMessageCount"),
-    };
-    let series = {
-        let mut history = lock(cx.history);
-        history.broker.record(cx.now, counters, BROKER_SPAN);
-        history.broker.clone()
-    };
+    let counters = sampler::record_totals(cx.management, cx.history, cx.now).await?;
+    let series = lock(cx.history).broker.clone();
     let queues = format!("in {}", text::counted(broker.number("QueueCount"), "queue"));
     let consumers = format!(
         "with {}",
@@ -57,16 +42,18 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     tiles.extend(resources(cx.visit.status));
     let mut page = Page::new("/", "Overview");
     page.is_live = true;
+    page.parts.extend(findings::excerpt(cx).await);
     page.add(&Tiles { tiles });
-    page.add(&Charts::new(cx, &series, BROKER_SPAN));
-    // A user may be allowed to read the totals, and neither the bridges nor the list.
-    let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
-    page.add(&node(cx.visit.status, &bridges));
-    if let Some(nodes) = cluster_nodes(cx).await.ok().filter(|it| it.rows.len() > 1) {
-        page.add(&nodes);
-    }
+    // A user may be allowed to read the totals, and neither the list nor the bridges.
     if let Ok(longest) = longest_queues(cx).await {
         page.add(&longest);
+    }
+    page.add(&Charts::new(cx, &series, BROKER_SPAN));
+    let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
+    add_topology(cx, &mut page, &bridges);
+    // The topology shows the nodes that are connected.
+    if let Some(nodes) = absent_nodes(cx).await.ok().filter(|it| !it.rows.is_empty()) {
+        page.add(&nodes);
     }
     Ok(page)
 }
@@ -88,7 +75,7 @@ pub fn inactive(cx: &Context<'_>) -> Page {
         );
         page.add(&Notice::new("info", text));
     }
-    page.add(&node(status, &[]));
+    add_topology(cx, &mut page, &[]);
     page
 }
 
@@ -111,7 +98,8 @@ fn resources(status: &Status) -> Vec<Tile> {
     [memory].into_iter().chain(disk).collect()
 }
 
-fn node(status: &Status, bridges: &[BridgeState]) -> Columns {
+fn add_topology(cx: &Context<'_>, page: &mut Page, bridges: &[BridgeState]) {
+    let status = cx.visit.status;
     let acceptors = status
         .acceptors
         .iter()
@@ -130,18 +118,22 @@ fn node(status: &Status, bridges: &[BridgeState]) -> Columns {
         ),
         ("Acceptors", Vec::from_iter(acceptors).join(", ")),
     ];
-    Columns {
-        left: Html::of(&Topology::new(status, bridges)),
+    page.add(&Columns {
+        left: Html::of(&Topology::new(status)),
         right: Facts::of("Broker", facts),
-    }
+    });
+    let link = Link::new("Show all", cx.plain_url("/bridges"));
+    let groups = [
+        Neighbours::members(status, bridges),
+        Neighbours::bridges(bridges, link),
+    ];
+    page.parts.extend(groups.iter().flatten().map(Html::of));
 }
 
-async fn cluster_nodes(cx: &Context<'_>) -> Result<Table, Fault> {
+async fn absent_nodes(cx: &Context<'_>) -> Result<Table, Fault> {
     let broker = Resource::broker();
-    let listing = cx
-        .management
-        .invoke(&broker, "listClusterNodes", Vec::new())
-        .await?;
+    let mut nodes = Record::items(&cx.ask("listClusterNodes", Vec::new()).await?.0);
+    nodes.retain(|node| !matches!(&*node.text("state"), "this node" | "connected"));
     let row = |node: Record| {
         let can_forget = node.text("state") == "unreachable" && cx.may(&broker, "forgetNode");
         let fixed = cx.returning().with("node", &node.text("nodeID"));
@@ -157,25 +149,19 @@ async fn cluster_nodes(cx: &Context<'_>) -> Result<Table, Fault> {
     };
     let labels = ["Node", "State", "Primary", "Backup", "Messages waiting", ""];
     Ok(Table {
-        title: "Cluster nodes".to_owned(),
+        title: "Nodes that are not connected".to_owned(),
         headings: labels
             .map(|it| Heading::fixed(it, it == "Messages waiting"))
             .into(),
-        rows: Record::items(&Record::parse(&listing)?.0)
-            .into_iter()
-            .map(row)
-            .collect(),
+        rows: nodes.into_iter().map(row).collect(),
         ..Table::default()
     })
 }
 
 async fn longest_queues(cx: &Context<'_>) -> Result<Table, Fault> {
     let selection = Selection {
-        filter: None,
-        sorted_by: "messageCount",
         is_descending: true,
-        page: 1,
-        size: 6,
+        ..Selection::first(6, "messageCount", None)
     };
     let (mut table, total) = QUEUES.table(cx, selection).await?;
     table.title = "Longest queues".to_owned();

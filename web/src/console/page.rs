@@ -2,25 +2,38 @@
 //! A page, and the layout around it.
 
 use askama::Template;
+use hind_model::management::Resource;
 use http::header::CONTENT_TYPE;
 use http::{HeaderValue, StatusCode};
 
 use super::context::Context;
-use super::text;
 use super::widget::{Button, Html, Link, Notice, Tag};
+use super::{log, text};
 use crate::Response;
 use crate::status::{Role, Severity};
 
-/// The navigation: path, label, and the key that follows `g`.
-const SECTIONS: [(&str, &str, char); 8] = [
-    ("/", "Overview", 'o'),
-    ("/queues", "Queues", 'q'),
-    ("/addresses", "Addresses", 'a'),
-    ("/dead-letters", "Dead letters", 'd'),
-    ("/connections", "Connections", 'c'),
-    ("/consumers", "Consumers", 's'),
-    ("/producers", "Producers", 'p'),
-    ("/mqtt", "MQTT sessions", 'm'),
+/// The groups of the navigation: path, label, and the key that follows `g`.
+const SECTIONS: [&[(&str, &str, char)]; 4] = [
+    &[
+        ("/", "Overview", 'o'),
+        ("/queues", "Queues", 'q'),
+        ("/addresses", "Addresses", 'a'),
+        ("/dead-letters", "Dead letters", 'd'),
+        ("/route", "Route", 'r'),
+    ],
+    &[
+        ("/connections", "Connections", 'c'),
+        ("/consumers", "Consumers", 's'),
+        ("/producers", "Producers", 'p'),
+        ("/mqtt", "MQTT sessions", 'm'),
+    ],
+    &[
+        ("/bridges", "Bridges", 'b'),
+        ("/diverts", "Diverts", 'v'),
+        ("/settings", "Address settings", 'e'),
+        ("/users", "Users and roles", 'u'),
+    ],
+    &[("/log", "Log", 'l'), ("/operations", "Operations", 'x')],
 ];
 
 /// The content of a page.
@@ -37,6 +50,8 @@ pub struct Page {
     pub links: Vec<Link>,
     pub buttons: Vec<Button>,
     pub tabs: Vec<Link>,
+    /// What follows the faults of the broker at the top.
+    pub alarm: Option<Notice>,
     pub parts: Vec<Html>,
     /// Whether the script refreshes it.
     pub is_live: bool,
@@ -50,7 +65,7 @@ struct Layout<'a> {
     token: &'a str,
     broker: String,
     role: Role,
-    sections: Vec<(Link, char)>,
+    sections: Vec<Vec<(Link, char)>>,
     alarms: Vec<Notice>,
     outcome: Option<Notice>,
     page: &'a Page,
@@ -74,9 +89,15 @@ impl Page {
     /// The whole document. `outcome` is that of the change that has led here.
     pub fn respond(&self, cx: &Context<'_>, outcome: Option<Notice>) -> Response {
         let status = cx.visit.status;
-        let sections = SECTIONS.iter().map(|(path, label, key)| {
-            let link = Link::new(*label, cx.plain_url(path));
-            (link.current(*path == self.section), *key)
+        let may_read_log = cx.may(&Resource::broker(), log::OPERATION);
+        let sections = SECTIONS.map(|group| {
+            let offered = group
+                .iter()
+                .filter(|(path, ..)| *path != "/log" || may_read_log);
+            Vec::from_iter(offered.map(|(path, label, key)| {
+                let link = Link::new(*label, cx.plain_url(path));
+                (link.current(*path == self.section), *key)
+            }))
         });
         let alarms = status.faults().into_iter().map(|fault| {
             let tone = match fault.severity {
@@ -92,8 +113,8 @@ impl Page {
             token: cx.visit.token,
             broker: text::line(&status.name, 40),
             role: status.role,
-            sections: sections.collect(),
-            alarms: alarms.collect(),
+            sections: sections.into(),
+            alarms: alarms.chain(self.alarm.clone()).collect(),
             outcome,
             page: self,
         };

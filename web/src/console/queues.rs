@@ -1,37 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The list of queues, and the page of one.
 
-use hind_model::json::Json;
-use hind_model::management::{Cause, Fault, Kind, Resource};
+use hind_model::management::{Fault, Kind, Resource};
 
 use super::chart::{Charts, rate_tiles};
 use super::clients::CONSUMERS;
 use super::context::{Context, lock};
-use super::history::{Counter, Counters, QUEUE_SPAN};
+use super::history::{Counters, QUEUE_SPAN};
 use super::list::{List, column, numbers};
 use super::page::Page;
 use super::parameters::Parameters;
 use super::record::Record;
 use super::table::Cell;
-use super::text;
-use super::widget::{Columns, Facts, Html, Link, Notice, Tag, Tile, Tiles};
+use super::widget::{Columns, Facts, Html, Link, Tag, Tile, Tiles};
+use super::{findings, operations, route, text};
 
 pub const QUEUES: List = List {
     path: "/queues",
     title: "Queues",
-    operation: "listQueues",
+    operation: "listQueueStates",
     searched: &[("name", "Name"), ("address", "Address")],
     views: &[
+        ("Stuck", ("state", "EQUALS", "stuck")),
+        ("Blocked", ("state", "EQUALS", "blocked")),
         ("With messages", ("messageCount", "GREATER_THAN", "0")),
         ("Without consumers", ("consumerCount", "EQUALS", "0")),
         ("Paused", ("paused", "EQUALS", "true")),
     ],
     columns: &[
         column("Name", "name", name_cell),
+        column("State", "state", state_cell),
         column("Address", "address", |cx, row| {
             let address = row.text("address");
+            let is_namesake = address == row.text("name");
             Cell::name(&address)
-                .styled("minor")
+                .styled(if is_namesake {
+                    "minor optional"
+                } else {
+                    "minor"
+                })
                 .linked(cx.url_of("/address", &address))
         }),
         numbers("Messages", "messageCount", |cx, row| {
@@ -46,10 +53,8 @@ pub const QUEUES: List = List {
         numbers("Consumers", "consumerCount", |_, row| {
             Cell::count(row.number("consumerCount"))
         }),
-        numbers("In/s", "", |cx, row| rate_cell(cx, row, |it| it.added)),
-        numbers("Out/s", "", |cx, row| {
-            rate_cell(cx, row, |it| it.acknowledged)
-        }),
+        numbers("In/s", "inRate", |_, row| rate_cell(row, "inRate")),
+        numbers("Out/s", "outRate", |_, row| rate_cell(row, "outRate")),
         numbers("Added", "messagesAdded", |_, row| {
             Cell::count(row.number("messagesAdded"))
         }),
@@ -100,15 +105,20 @@ fn name_cell(cx: &Context<'_>, row: &Record) -> Cell {
         .tagged(tags)
 }
 
-fn rate_cell(cx: &Context<'_>, row: &Record, counter: Counter) -> Cell {
-    let counters = Counters {
-        added: row.number("messagesAdded"),
-        acknowledged: row.number("messagesAcked"),
-        backlog: row.number("messageCount"),
+fn state_cell(_: &Context<'_>, row: &Record) -> Cell {
+    let state = row.text("state");
+    let tone = match &*state {
+        "flowing" => "good",
+        "paging" => "info",
+        "stuck" => "warning",
+        "blocked" => "bad",
+        _ => "",
     };
-    let mut history = lock(cx.history);
-    let series = history.record_queue(&row.text("name"), cx.now, counters);
-    Cell::figure(text::rate(series.rate(counter)))
+    Cell::state(&state, tone)
+}
+
+fn rate_cell(row: &Record, field: &str) -> Cell {
+    Cell::figure(text::rate(row.text(field).parse().ok()))
 }
 
 /// The list.
@@ -139,6 +149,13 @@ pub async fn frame(cx: &Context<'_>, queue: &Resource) -> Result<(Page, Record),
         page.tabs
             .push(Link::new(label, cx.url_of(path, &queue.name)).current(path == cx.path));
     }
+    page.tabs.extend(route::link(
+        cx,
+        &of.text("Address"),
+        &of.text("RoutingType"),
+    ));
+    let operations = Link::new("Operations", operations::url(cx, queue));
+    page.tabs.push(operations.current(cx.path == "/operations"));
     let button = |label, path| cx.button(label, path, &Parameters::naming(&queue.name));
     let buttons = [
         (
@@ -180,10 +197,13 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
         acknowledged: of.number("MessagesAcknowledged"),
         backlog: of.number("MessageCount"),
     };
+    if let Ok(broker) = cx.read(&Resource::broker(), &["UptimeMillis"]).await {
+        lock(cx.history).serves_since(cx.now.saturating_sub(broker.number("UptimeMillis")));
+    }
     let series = lock(cx.history)
         .record_queue(&queue.name, cx.now, counters)
         .clone();
-    for finding in findings(cx, &queue).await {
+    for finding in findings::of_queue(cx, &queue).await {
         page.add(&finding);
     }
     let browse = |state| {
@@ -212,39 +232,13 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
         .excerpt(cx, "queue", &queue.name, "No consumer is attached.")
         .await
     {
-        page.add(&consumers);
+        page.add(&consumers.without(&["Queue"]));
     }
     page.add(&Columns {
         left: settings(&queue, &of),
         right: totals(&of),
     });
     Ok(page)
-}
-
-/// The answer of `hind why`.
-async fn findings(cx: &Context<'_>, queue: &Resource) -> Vec<Notice> {
-    let with = vec![Json::from(&queue.name), Json::Null];
-    let answer = cx
-        .management
-        .invoke(&Resource::broker(), "explainQueue", with)
-        .await;
-    let findings = match answer.and_then(|answer| Record::parse(&answer)) {
-        Ok(answer) => answer.list("findings"),
-        Err(fault) if fault.cause == Cause::Denied => return Vec::new(),
-        Err(fault) => return vec![Notice::failure(&fault.message)],
-    };
-    if findings.is_empty() {
-        return vec![Notice::new(
-            "good",
-            "Nothing holds up this queue's consumers or producers.",
-        )];
-    }
-    let notice = |finding: &Record| Notice {
-        remedy: text::line(&finding.text("remedy"), 2_000),
-        ..Notice::new("warning", text::line(&finding.text("text"), 1_000))
-            .titled(&finding.text("cause"))
-    };
-    findings.iter().map(notice).collect()
 }
 
 async fn oldest(cx: &Context<'_>, queue: &Resource) -> String {

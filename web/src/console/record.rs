@@ -4,6 +4,9 @@
 use hind_model::json::Json;
 use hind_model::management::{Cause, Fault};
 
+use super::widget::Html;
+use super::{prose, text};
+
 /// A JSON object of the management API. Lists return most numbers and flags as text, so the getters accept both; a missing
 /// member is empty, zero or false.
 #[derive(Clone, Debug)]
@@ -40,6 +43,25 @@ impl Record {
     /// The items of a member that is a list.
     pub fn list(&self, name: &str) -> Vec<Self> {
         self.0.get(name).map(Self::items).unwrap_or_default()
+    }
+
+    /// The items of a member that is a list, as text.
+    pub fn words(&self, name: &str) -> Vec<String> {
+        self.list(name).iter().map(|it| it.0.to_word()).collect()
+    }
+
+    /// The names and values in a member that is an object.
+    pub fn members(&self, name: &str) -> Vec<(String, Json)> {
+        match self.0.get(name) {
+            Some(Json::Object(members)) => members.clone(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The remarks of an explanation.
+    pub fn notes(&self) -> Vec<Html> {
+        let notes = self.words("notes").into_iter();
+        Vec::from_iter(notes.map(|note| prose::statement(&text::line(&note, 1_000))))
     }
 
     /// The items of a list.

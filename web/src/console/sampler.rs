@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Keeps the history going while no page is open.
+//! Reads the broker's totals into the history, and keeps the history going while no page is open.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -26,19 +26,17 @@ pub(super) async fn sample(
     history: &Mutex<History>,
     now: u64,
 ) -> Result<(), Fault> {
-    let broker = Resource::broker();
-    let queues = number(&management.read(&broker, &["QueueCount"]).await?, 0);
+    let queues = number(
+        &management
+            .read(&Resource::broker(), &["QueueCount"])
+            .await?,
+        0,
+    );
     let last = lock(history).broker.extent();
     if queues > MANY_QUEUES && last.is_some_and(|(_, last)| now < last + SLOW_PERIOD) {
         return Ok(());
     }
-    let totals = [
-        "TotalMessagesAdded",
-        "TotalMessagesAcknowledged",
-        "TotalMessageCount",
-    ];
-    let totals = counters(&management.read(&broker, &totals).await?);
-    lock(history).broker.record(now, totals, BROKER_SPAN);
+    record_totals(management, history, now).await?;
     if queues > SAMPLED_QUEUES_MAX {
         return Ok(());
     }
@@ -47,6 +45,28 @@ pub(super) async fn sample(
         lock(history).record_queue(&row.name, now, counters(&row.values));
     });
     pass.await
+}
+
+/// Adds a point to the broker's series, if the broker is active, and returns its totals.
+pub(super) async fn record_totals(
+    management: Management<'_>,
+    history: &Mutex<History>,
+    now: u64,
+) -> Result<Counters, Fault> {
+    let attributes = [
+        "TotalMessagesAdded",
+        "TotalMessagesAcknowledged",
+        "TotalMessageCount",
+        "UptimeMillis",
+        "Active",
+    ];
+    let values = management.read(&Resource::broker(), &attributes).await?;
+    let (totals, mut history) = (counters(&values), lock(history));
+    if values.last() != Some(&Json::Flag(false)) {
+        history.serves_since(now.saturating_sub(number(&values, 3)));
+        history.broker.record(now, totals, BROKER_SPAN);
+    }
+    Ok(totals)
 }
 
 fn number(values: &[Json], index: usize) -> u64 {

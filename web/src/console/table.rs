@@ -4,12 +4,15 @@
 use askama::Template;
 
 use super::context::Context;
+use super::page::Page;
 use super::parameters::Parameters;
 use super::text;
 use super::widget::{Button, Link, Tag};
 
 /// The rows of one page.
 pub const PAGE_SIZE: u64 = 50;
+/// What a table shows if its search finds nothing.
+pub const NO_MATCH: &str = "Nothing matches.";
 
 /// A table.
 #[derive(Template, Default, Debug)]
@@ -44,6 +47,10 @@ pub struct Cell {
     pub text: String,
     pub class: &'static str,
     pub url: Option<String>,
+    /// Shows the text as a tag of this style.
+    pub tone: Option<&'static str>,
+    /// A sentence below the text.
+    pub note: String,
     pub tags: Vec<Tag>,
     pub buttons: Vec<Button>,
     /// The id of a message that a check box selects.
@@ -67,6 +74,53 @@ pub struct Search {
 }
 
 impl Table {
+    /// Adds a table that has all its rows to a page, with a search that ignores case and in pages.
+    pub fn add_searched(mut self, cx: &Context<'_>, page: &mut Page, choices: Vec<Link>) {
+        let given = cx.parameters.get("q");
+        let wanted = given.trim().to_lowercase();
+        if !self.rows.is_empty() || !wanted.is_empty() || !choices.is_empty() {
+            page.add(&Search {
+                action: cx.plain_url(cx.path),
+                kept: cx.parameters.clone().without("q").without("page"),
+                label: "Search",
+                text: given.to_owned(),
+                is_instant: true,
+                fields: Vec::new(),
+                choices,
+            });
+        }
+        if !wanted.is_empty() {
+            let contains = |cell: &Cell| cell.text.to_lowercase().contains(&wanted);
+            self.rows.retain(|row| row.iter().any(contains));
+            NO_MATCH.clone_into(&mut self.empty);
+        }
+        let (total, end) = (self.rows.len() as u64, cx.parameters.page() * PAGE_SIZE);
+        let rows = self.rows.into_iter().skip((end - PAGE_SIZE) as usize);
+        self.rows = rows.take(PAGE_SIZE as usize).collect();
+        self.paginate(cx, Some(total), end < total);
+        page.add(&self);
+    }
+
+    /// Removes the columns with these labels.
+    pub fn without(mut self, labels: &[&str]) -> Self {
+        while let Some(place) = self
+            .headings
+            .iter()
+            .position(|it| labels.contains(&it.label))
+        {
+            self.headings.remove(place);
+            for row in &mut self.rows {
+                row.remove(place);
+            }
+        }
+        self
+    }
+
+    /// The label of a column, which a narrow screen shows in each row.
+    fn label(&self, place: impl std::borrow::Borrow<usize>) -> &'static str {
+        self.headings.get(*place.borrow()).map_or("", |it| it.label)
+    }
+
     /// Adds the links to the neighbouring pages. `total` is the number of rows on all pages, if it is known.
     pub fn paginate(&mut self, cx: &Context<'_>, total: Option<u64>, has_next: bool) {
         let page = cx.parameters.page();
@@ -96,6 +150,11 @@ impl Table {
 }
 
 impl Heading {
+    /// The headings of columns of text that cannot be sorted.
+    pub fn texts<const N: usize>(labels: [&'static str; N]) -> Vec<Self> {
+        labels.map(|label| Self::fixed(label, false)).into()
+    }
+
     /// The heading of a column that cannot be sorted.
     pub fn fixed(label: &'static str, is_numeric: bool) -> Self {
         Self {
@@ -118,6 +177,18 @@ impl Cell {
     /// Text that a client has chosen.
     pub fn name(name: &str) -> Self {
         Self::plain(text::name(name))
+    }
+
+    /// A state, as a tag.
+    pub fn state(word: &str, tone: &'static str) -> Self {
+        Self {
+            tone: Some(tone),
+            ..Self::plain(word).styled("state")
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.text.is_empty() && self.buttons.is_empty()
     }
 
     /// Whether the text may be broken into lines. Short names stay whole.

@@ -5,11 +5,12 @@ use std::pin::pin;
 use std::task::{Poll, Waker};
 
 use hind_model::json::Json;
-use hind_model::management::{Answer, Caller, Query, Row};
+use hind_model::management::{Answer, Caller, Query, Resource, Row};
 use hind_model::security::user::Identity;
 use hind_model::topology::Member;
 
 use super::*;
+use crate::bridges::BridgeState;
 use crate::broker::{Broker, Pending};
 use crate::status::{Arbiter, Pair, Replica};
 
@@ -145,6 +146,8 @@ fn a_destructive_change_needs_a_post_with_its_confirmation() {
         "/consumer/close",
         "/mqtt/delete",
         "/node/forget",
+        "/divert/delete",
+        "/user/remove",
     ] {
         let confirmed = "name=q&scope=all&target=r&confirmed=yes";
         assert_eq!(
@@ -165,6 +168,68 @@ fn a_destructive_change_needs_a_post_with_its_confirmation() {
         );
         assert_eq!(fixture.take_queries().len(), 1, "{path}");
     }
+}
+
+#[test]
+fn a_generated_form_calls_a_reading_operation_at_once_and_any_other_after_a_confirmation() {
+    let fixture = Fixture::new(Role::Active);
+    let post = |form| {
+        let response = fixture.request("t", Method::POST, "/operation", form);
+        let html = String::from_utf8_lossy(response.body()).into_owned();
+        (response.status().as_u16(), fixture.take_queries(), html)
+    };
+    let call = |name: &str, with: Vec<Json>| {
+        vec![Query::Invoke(Resource::broker(), name.to_owned(), with)]
+    };
+    let (status, queries, _) = post("operation=listUser&p0=");
+    assert_eq!((status, queries), (200, call("listUser", vec![Json::Null])));
+
+    let (status, queries, html) = post("operation=addUser&p0=bo&p1=secret&p2=amq&p3=false");
+    assert_eq!((status, queries), (200, Vec::new()));
+    assert!(html.contains("password = ****"), "{html}");
+    let (status, queries, _) =
+        post("operation=destroyQueue&signature=1&p0=q&p1=true&confirmed=yes");
+    assert_eq!(
+        (status, queries),
+        (303, call("destroyQueue", vec!["q".into(), true.into()]))
+    );
+
+    for (form, expected) in [
+        ("operation=addUser&p1=secret&p3=perhaps&confirmed=yes", 422),
+        ("operation=destroyQueue&signature=9&confirmed=yes", 404),
+        ("operation=updateDuplicateIdCache&confirmed=yes", 404),
+        ("kind=none&operation=stop&confirmed=yes", 404),
+    ] {
+        let (status, queries, html) = post(form);
+        assert_eq!((status, queries), (expected, Vec::new()), "{form}");
+        assert!(!html.contains("secret"), "{form}");
+    }
+}
+
+#[test]
+fn the_grids_of_nodes_and_bridges_are_bounded_and_begin_with_the_faults() {
+    let members = (0..30).map(|number| Member {
+        node_id: format!("n{number}").into(),
+        active: Some(format!("host{number:02}:61616").into()),
+        is_reached: true,
+        ..Member::default()
+    });
+    let status = Status {
+        members: members.collect(),
+        ..Status::default()
+    };
+    let blocked = r#"{"nodeID":"n29","state":"connected","blocked":true,"messagesWaiting":7}"#;
+    let grid = topology::Neighbours::members(&status, &[BridgeState::parse(Some("c"), blocked)]);
+    let html = Html::of(&grid.expect("a cluster")).into_string();
+    let first = html.split("<li").nth(1).expect("a node");
+    assert!(
+        first.contains("host29") && first.contains("bridge blocked</span>, 7 waiting"),
+        "{first}"
+    );
+    assert!(
+        html.contains("29 of 30 active") && html.contains("and 6 more"),
+        "{html}"
+    );
 }
 
 #[test]

@@ -108,6 +108,16 @@ pub fn time(wall: u64) -> String {
     }
 }
 
+/// The time of day in UTC of a time in ms since 1970: `16:33` or `16:33:30`.
+pub fn clock(wall: u64, has_seconds: bool) -> String {
+    let seconds = wall / 1_000;
+    let clock = format!("{:02}:{:02}", seconds / 3_600 % 24, seconds / 60 % 60);
+    match has_seconds {
+        true => format!("{clock}:{:02}", seconds % 60),
+        false => clock,
+    }
+}
+
 /// Rewrites Java's `Thu Dec 17 16:33:30 UTC 2026` as [`time`] does.
 pub fn java_date(date: &str) -> String {
     match Vec::from_iter(date.split(' '))[..] {

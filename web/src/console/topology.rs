@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The diagram of this broker, its peer, their arbiter, the cluster and the bridges.
+//! The diagram of this broker, its peer and their arbiter, and the grids of the cluster's nodes and the bridges.
 
 use askama::Template;
 
-use super::text;
+use super::widget::Link;
+use super::{bridges, text};
 use crate::bridges::BridgeState;
 use crate::status::{Pair, Replica, Role, Status};
 
-/// The other nodes of a cluster that are drawn, and the bridges.
-const MEMBERS_MAX: usize = 24;
+/// The boxes of one grid.
+const NEIGHBOURS_MAX: usize = 24;
 
 /// The diagram.
 #[derive(Template, Debug)]
@@ -18,11 +19,17 @@ pub struct Topology {
     /// The link to the peer, and the peer.
     peer: Option<(Node, Node)>,
     arbiter: Option<Node>,
-    members: Vec<Node>,
-    members_omitted: usize,
-    /// The Core bridges, and the cluster bridges to nodes that are not among `members`.
-    bridges: Vec<Node>,
-    bridges_omitted: usize,
+}
+
+/// A grid of equal boxes, those with a fault first.
+#[derive(Template, Debug)]
+#[template(path = "neighbours.html")]
+pub struct Neighbours {
+    title: &'static str,
+    summary: String,
+    link: Option<Link>,
+    nodes: Vec<Node>,
+    omitted: usize,
 }
 
 /// A box, or the label of a link.
@@ -31,8 +38,6 @@ struct Node {
     title: String,
     state: String,
     detail: String,
-    /// The backlog of its bridge; empty if it has none.
-    bridge: String,
     /// The style: `good`, `info`, `warning`, `bad` or empty.
     tone: &'static str,
 }
@@ -42,43 +47,13 @@ fn node(title: &str, state: &str, detail: &str, tone: &'static str) -> Node {
         title: text::name(title),
         state: text::name(state),
         detail: text::name(detail),
-        bridge: String::new(),
         tone,
     }
 }
 
 impl Topology {
-    pub fn new(status: &Status, bridges: &[BridgeState]) -> Self {
+    pub fn new(status: &Status) -> Self {
         let pair = status.pair.as_ref();
-        // A node without either broker has left the cluster.
-        let present = status
-            .members
-            .iter()
-            .filter(|it| it.active.is_some() || it.backup.is_some());
-        let members = present.clone().take(MEMBERS_MAX).map(|member| {
-            let backup = member.backup.as_ref().map(|it| format!("backup {it}"));
-            let backup = backup.as_deref().unwrap_or("no backup");
-            let mut drawn = match &member.active {
-                Some(address) if member.is_reached => node(address, "active", backup, "good"),
-                Some(address) => node(address, "not reached", backup, "warning"),
-                None => node(&member.node_id, "not active", backup, "warning"),
-            };
-            let to_it = bridges
-                .iter()
-                .filter(|it| it.text("nodeID") == &*member.node_id);
-            if let Some(bridge) = to_it.min_by_key(|it| it.is_up()) {
-                drawn.bridge = format!("bridge {}, {}", bridge.text("state"), waiting(bridge));
-                drawn.tone = if bridge.is_up() {
-                    drawn.tone
-                } else {
-                    "warning"
-                };
-            }
-            drawn
-        });
-        let is_drawn = |node_id: &str| present.clone().any(|it| *it.node_id == *node_id);
-        let mut others = Vec::from_iter(bridges.iter().filter(|it| !is_drawn(it.text("nodeID"))));
-        others.sort_by_key(|it| it.is_up());
         Self {
             own: own(status),
             peer: pair.map(|pair| (link(pair, status.epoch), peer(pair, status.role))),
@@ -90,38 +65,82 @@ impl Topology {
                 };
                 node("Arbiter", state, arbiter.kind, tone)
             }),
-            members: members.collect(),
-            members_omitted: present.count().saturating_sub(MEMBERS_MAX),
-            bridges: others
-                .iter()
-                .take(MEMBERS_MAX)
-                .map(|it| bridge(it))
-                .collect(),
-            bridges_omitted: others.len().saturating_sub(MEMBERS_MAX),
         }
     }
 }
 
-fn bridge(of: &BridgeState) -> Node {
-    let title = match of.cluster_connection {
-        Some(_) => format!("node {}", of.text("nodeID")),
-        None => of.text("name").to_owned(),
-    };
-    let (detail, tone) = match (of.text("connectedTo"), of.text("state")) {
-        (_, "stopped") => (format!("from {}", of.text("queue")), "warning"),
-        ("", _) => (of.text("lastError").to_owned(), "bad"),
-        (to, state) => {
-            let tone = if state == "connected" {
-                "good"
-            } else {
-                "warning"
+impl Neighbours {
+    /// The other nodes of the cluster, each with the condition of its cluster bridge. `None` if there are none.
+    pub fn members(status: &Status, all: &[BridgeState]) -> Option<Self> {
+        // A node without either broker has left the cluster.
+        let present = status
+            .members
+            .iter()
+            .filter(|it| it.active.is_some() || it.backup.is_some());
+        let nodes = present.map(|member| {
+            let title = member.active.as_ref().unwrap_or(&member.node_id);
+            let to_it = all
+                .iter()
+                .filter(|it| it.text("nodeID") == &*member.node_id);
+            let bridge = to_it.min_by_key(|it| it.condition() == "connected");
+            let backup = member.backup.as_ref().map(|it| format!("backup {it}"));
+            let detail = match bridge.filter(|it| it.count("messagesWaiting") > 0) {
+                Some(bridge) => waiting(bridge),
+                None => backup.unwrap_or_else(|| "no backup".to_owned()),
             };
-            (format!("{} → {to}", of.text("queue")), tone)
-        }
-    };
-    Node {
-        bridge: waiting(of),
-        ..node(&title, of.text("state"), &detail, tone)
+            match bridge.filter(|it| it.condition() != "connected") {
+                _ if member.active.is_none() => node(title, "not active", &detail, "warning"),
+                _ if !member.is_reached => node(title, "not reached", &detail, "warning"),
+                Some(it) => node(
+                    title,
+                    &format!("bridge {}", it.condition()),
+                    &detail,
+                    bridges::tone(it),
+                ),
+                None => node(title, "active", &detail, "good"),
+            }
+        });
+        Self::new(
+            "Other nodes of the cluster",
+            "active",
+            nodes.collect(),
+            None,
+        )
+    }
+
+    /// The Core bridges. `None` if there are none.
+    pub fn bridges(all: &[BridgeState], link: Link) -> Option<Self> {
+        let own = all.iter().filter(|it| it.cluster_connection.is_none());
+        let nodes = own.map(|it| {
+            node(
+                it.text("name"),
+                it.condition(),
+                &waiting(it),
+                bridges::tone(it),
+            )
+        });
+        Self::new("Bridges", "connected", nodes.collect(), Some(link))
+    }
+
+    fn new(
+        title: &'static str,
+        healthy: &str,
+        mut nodes: Vec<Node>,
+        link: Option<Link>,
+    ) -> Option<Self> {
+        let (count, good) = (
+            nodes.len(),
+            nodes.iter().filter(|it| it.tone == "good").count(),
+        );
+        nodes.sort_by_cached_key(|it| (it.tone != "bad", it.tone == "good", it.title.clone()));
+        nodes.truncate(NEIGHBOURS_MAX);
+        (count > 0).then(|| Self {
+            title,
+            summary: format!("{good} of {count} {healthy}"),
+            link,
+            omitted: count - nodes.len(),
+            nodes,
+        })
     }
 }
 

@@ -6,6 +6,8 @@ use std::fmt;
 use askama::Template;
 use askama::filters::HtmlSafe;
 
+use super::prose;
+
 /// A rendered template. Nothing else can become one, so it is the only value that other templates include unescaped.
 #[derive(Clone, Default, Debug)]
 pub struct Html(String);
@@ -56,11 +58,18 @@ impl Link {
     }
 }
 
+/// Links of which one is the current.
+#[derive(Template, Debug)]
+#[template(path = "choices.html")]
+pub struct Choices {
+    pub links: Vec<Link>,
+}
+
 /// A word beside a name, such as "paused".
 #[derive(Clone, Copy, Debug)]
 pub struct Tag {
     pub label: &'static str,
-    /// The style: empty, `good` or `warning`.
+    /// The style: empty, `good`, `info` or `warning`.
     pub tone: &'static str,
 }
 
@@ -187,6 +196,8 @@ pub struct Notice {
     pub text: String,
     /// What mends it: a command, or a sentence.
     pub remedy: String,
+    /// Where to read more.
+    pub link: Option<Link>,
 }
 
 impl Notice {
@@ -196,7 +207,18 @@ impl Notice {
             title: String::new(),
             text: text.into(),
             remedy: String::new(),
+            link: None,
         }
+    }
+
+    /// The text, with its commands as code.
+    pub fn statement(&self) -> Html {
+        prose::statement(&self.text)
+    }
+
+    /// The remedy, with its commands as code.
+    pub fn advice(&self) -> Html {
+        prose::remedy(&self.remedy)
     }
 
     /// An operation's failure, whose text may quote a name.

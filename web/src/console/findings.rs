@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The answers of `hind why`: the findings about one queue, and the list of all that needs attention.
+
+use askama::Template;
+use hind_model::json::Json;
+use hind_model::management::{Cause, Fault, Resource};
+
+use super::context::Context;
+use super::page::Page;
+use super::record::Record;
+use super::text;
+use super::widget::{Html, Link, Notice};
+
+/// The findings on the overview, which must leave room for the queues.
+const EXCERPT: usize = 4;
+
+/// A list of findings.
+#[derive(Template, Debug)]
+#[template(path = "attention.html")]
+struct Attention {
+    /// The number of all findings.
+    count: u64,
+    /// Each with its queue or address.
+    findings: Vec<(Notice, Option<Link>)>,
+    /// The page of all findings, if this is an excerpt.
+    all: Option<String>,
+    notes: Vec<Html>,
+}
+
+/// The findings about a queue.
+pub async fn of_queue(cx: &Context<'_>, queue: &Resource) -> Vec<Notice> {
+    let with = vec![Json::from(&queue.name), Json::Null];
+    let findings = match cx.ask("explainQueue", with).await {
+        Ok(answer) => answer.list("findings"),
+        Err(fault) if fault.cause == Cause::Denied => return Vec::new(),
+        Err(fault) => return vec![Notice::failure(&fault.message)],
+    };
+    if findings.is_empty() {
+        let text = "Nothing holds up this queue's consumers or producers.";
+        return vec![Notice::new("good", text)];
+    }
+    findings.iter().map(notice).collect()
+}
+
+/// The most severe findings about the broker, for the overview. `None` if the user may not ask.
+pub async fn excerpt(cx: &Context<'_>) -> Option<Html> {
+    match Attention::ask(cx).await {
+        Ok(mut attention) => {
+            attention.findings.truncate(EXCERPT);
+            attention.all = Some(cx.plain_url("/attention"));
+            attention.notes.clear();
+            Some(Html::of(&attention))
+        }
+        Err(fault) if fault.cause == Cause::Denied => None,
+        Err(fault) => Some(Html::of(&Notice::failure(&fault.message))),
+    }
+}
+
+/// All findings about the broker, with their remedies.
+pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
+    let mut page = Page::new("/", "Needs attention");
+    page.parent = Some(Link::new("Overview", cx.plain_url("/")));
+    page.is_live = true;
+    page.add(&Attention::ask(cx).await?);
+    Ok(page)
+}
+
+impl Attention {
+    async fn ask(cx: &Context<'_>) -> Result<Self, Fault> {
+        let answer = cx.ask("explainBroker", Vec::new()).await?;
+        let subject = |finding: &Record| {
+            let mut names = [("/queue", "queue"), ("/address", "address")]
+                .into_iter()
+                .map(|(path, member)| (path, finding.text(member)));
+            let (path, name) = names.find(|(_, name)| !name.is_empty())?;
+            Some(Link::new(text::name(&name), cx.url_of(path, &name)))
+        };
+        let findings = answer.list("findings");
+        Ok(Self {
+            count: answer.number("count"),
+            findings: Vec::from_iter(findings.iter().map(|it| (notice(it), subject(it)))),
+            all: None,
+            notes: answer.notes(),
+        })
+    }
+
+    fn is_cut(&self) -> bool {
+        self.count > self.findings.len() as u64
+    }
+}
+
+fn notice(finding: &Record) -> Notice {
+    Notice {
+        remedy: text::line(&finding.text("remedy"), 2_000),
+        ..Notice::new("warning", text::line(&finding.text("text"), 1_000))
+            .titled(&finding.text("cause"))
+    }
+}
