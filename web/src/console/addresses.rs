@@ -36,7 +36,7 @@ const ADDRESSES: List = List {
                 (row.flag("temporary"), "temporary", ""),
                 (row.flag("internal"), "internal", ""),
             ]);
-            Cell::name(&name)
+            Cell::plain(text::short_name(&name))
                 .linked(cx.url_of("/address", &name))
                 .tagged(tags)
         }),

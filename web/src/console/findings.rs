@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The answers of `hind why`: the findings about one queue, and the list of all that needs attention.
 
+use std::collections::HashSet;
+
 use askama::Template;
 use hind_model::json::Json;
 use hind_model::management::{Cause, Fault, Resource};
@@ -20,11 +22,39 @@ const EXCERPT: usize = 4;
 struct Attention {
     /// The number of all findings.
     count: u64,
-    /// Each with its queue or address.
-    findings: Vec<(Notice, Option<Link>)>,
+    findings: Vec<(Notice, Subject)>,
     /// The page of all findings, if this is an excerpt.
     all: Option<String>,
     notes: Vec<Html>,
+}
+
+/// What a finding is about.
+#[derive(Debug)]
+struct Subject {
+    name: String,
+    /// Its page, if it is on this node.
+    url: Option<String>,
+}
+
+impl Subject {
+    fn of(cx: &Context<'_>, finding: &Record) -> Self {
+        let node = finding.text("node");
+        let is_here = node.is_empty() || cx.visit.status.node_id.as_deref() == Some(&node);
+        let names = [("/queue", "queue"), ("/address", "address")];
+        let mut names = names
+            .into_iter()
+            .map(|(path, member)| (path, finding.text(member)));
+        match names.find(|(_, name)| !name.is_empty()) {
+            Some((path, name)) => Self {
+                name: text::short_name(&name),
+                url: is_here.then(|| cx.url_of(path, &name)),
+            },
+            None => Self {
+                name: "the broker".to_owned(),
+                url: None,
+            },
+        }
+    }
 }
 
 /// The findings about a queue.
@@ -46,6 +76,12 @@ pub async fn of_queue(cx: &Context<'_>, queue: &Resource) -> Vec<Notice> {
 pub async fn excerpt(cx: &Context<'_>) -> Option<Html> {
     match Attention::ask(cx).await {
         Ok(mut attention) => {
+            // Each node of a cluster reports the same about a node that is gone, which would fill the excerpt.
+            let mut seen = HashSet::new();
+            let key = |(notice, subject): &(Notice, Subject)| {
+                (notice.title.clone(), subject.name.clone())
+            };
+            attention.findings.retain(|it| seen.insert(key(it)));
             attention.findings.truncate(EXCERPT);
             attention.all = Some(cx.plain_url("/attention"));
             attention.notes.clear();
@@ -68,17 +104,10 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
 impl Attention {
     async fn ask(cx: &Context<'_>) -> Result<Self, Fault> {
         let answer = cx.ask("explainBroker", Vec::new()).await?;
-        let subject = |finding: &Record| {
-            let mut names = [("/queue", "queue"), ("/address", "address")]
-                .into_iter()
-                .map(|(path, member)| (path, finding.text(member)));
-            let (path, name) = names.find(|(_, name)| !name.is_empty())?;
-            Some(Link::new(text::name(&name), cx.url_of(path, &name)))
-        };
         let findings = answer.list("findings");
         Ok(Self {
             count: answer.number("count"),
-            findings: Vec::from_iter(findings.iter().map(|it| (notice(it), subject(it)))),
+            findings: Vec::from_iter(findings.iter().map(|it| (notice(it), Subject::of(cx, it)))),
             all: None,
             notes: answer.notes(),
         })

@@ -33,7 +33,9 @@ pub const QUEUES: List = List {
         column("Address", "address", |cx, row| {
             let address = row.text("address");
             let is_namesake = address == row.text("name");
-            Cell::name(&address)
+            // A long name is not repeated, so that it has the room.
+            let is_repeated = is_namesake && address.len() > 36;
+            Cell::name(if is_repeated { "same name" } else { &address })
                 .styled(if is_namesake {
                     "minor optional"
                 } else {
@@ -96,11 +98,15 @@ fn name_cell(cx: &Context<'_>, row: &Record) -> Cell {
     let tags = Tag::those([
         (row.flag("paused"), "paused", "warning"),
         (!row.flag("enabled"), "disabled", "warning"),
-        (row.text("routingType") == "MULTICAST", "multicast", ""),
+        (
+            row.text("routingType") == "MULTICAST" && !row.flag("internalQueue"),
+            "multicast",
+            "",
+        ),
         (row.flag("temporary"), "temporary", ""),
         (row.flag("internalQueue"), "internal", ""),
     ]);
-    Cell::name(&name)
+    Cell::plain(text::short_name(&name))
         .linked(cx.url_of("/queue", &name))
         .tagged(tags)
 }
@@ -228,10 +234,11 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     ]);
     page.add(&Tiles { tiles });
     page.add(&Charts::new(cx, &series, QUEUE_SPAN));
-    if let Ok(consumers) = CONSUMERS
-        .excerpt(cx, "queue", &queue.name, "No consumer is attached.")
-        .await
-    {
+    let empty = match of.number("ConsumerCount") {
+        0 => "No consumer is attached.",
+        _ => "No client consumes from it. A bridge counts as a consumer, and is not listed here.",
+    };
+    if let Ok(consumers) = CONSUMERS.excerpt(cx, "queue", &queue.name, empty).await {
         page.add(&consumers.without(&["Queue"]));
     }
     page.add(&Columns {

@@ -11,6 +11,15 @@ pub fn name(text: &str) -> String {
     line(text, NAME_MAX)
 }
 
+/// As [`name`], but a store-and-forward queue has neither its prefix nor its whole node id. A cluster has many.
+pub fn short_name(text: &str) -> String {
+    let rest = text.strip_prefix("$.artemis.internal.sf.");
+    match rest.and_then(|rest| rest.rsplit_once('.')) {
+        Some((cluster, node)) => format!("…sf.{}.{}", name(cluster), line(node, 8)),
+        None => name(text),
+    }
+}
+
 /// Text on one line, cut after `max` characters. Characters that are invisible or reorder others appear as code points.
 pub fn line(text: &str, max: usize) -> String {
     let mut characters = text.chars();
@@ -136,6 +145,10 @@ mod tests {
         assert_eq!(block("a\r\n\tb\r"), "a\n\tb‹U+000D›");
         assert_eq!(line("äöü", 2), "äö…");
         assert_eq!(line("äö", 2), "äö");
+        assert_eq!(
+            short_name("$.artemis.internal.sf.a.b.0123456789"),
+            "…sf.a.b.01234567…"
+        );
     }
 
     #[test]
