@@ -43,11 +43,7 @@ impl<'a> Trace<'a> {
                     named.is_none() && matches!(it.queue, Bound::New(_)) && is_namesake(it)
                 });
                 let new = Vec::from_iter(new.map(|it| it.queue.clone()));
-                let mut candidates: Candidates<'_> = candidates.clone();
-                let existing = candidates.local().count();
-                candidates
-                    .queues
-                    .insert_many(existing, new.iter().map(|it| Candidate::Local(it)));
+                let candidates = candidates.with_local(new.iter().map(|it| &**it));
                 let best = self.pick(&candidates, sent);
                 for (place, candidate) in candidates.queues.iter().enumerate() {
                     let Candidate::Remote(binding) = candidate else {

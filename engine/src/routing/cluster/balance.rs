@@ -176,6 +176,18 @@ impl Cluster {
 }
 
 impl<'a> Candidates<'a> {
+    /// The candidates that there would be with these further local queues.
+    pub fn with_local<'b>(&'b self, new: impl Iterator<Item = &'b Queue>) -> Candidates<'b> {
+        let (local, remote) = self.queues.split_at(self.local().count());
+        let all = local.iter().copied().chain(new.map(Candidate::Local));
+        Candidates {
+            queues: all.chain(remote.iter().copied()).collect(),
+            key: self.key,
+            routing: self.routing,
+            namesakes: self.namesakes,
+        }
+    }
+
     /// Adds the queues of one routing type, or with `named` only those with its name. Returns whether one is remote.
     fn collect(
         &mut self,
