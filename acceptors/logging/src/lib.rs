@@ -15,7 +15,5 @@ pub mod log;
 pub(crate) mod network_check_lines;
 pub mod pair_lines;
 pub mod quota;
-#[doc(hidden)]
-pub mod recent;
 mod scale_down_lines;
 mod shared_store_lines;

@@ -3,6 +3,8 @@
 
 mod archives;
 pub mod pattern;
+#[doc(hidden)]
+pub mod recent;
 mod rolling_file;
 mod schedule;
 
@@ -25,8 +27,8 @@ use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 
+use super::catalogue;
 use super::line::{Line, Logger};
-use super::{catalogue, recent};
 
 /// The configuration of the log: levels, appenders and the routes between them.
 #[derive(Clone, Debug)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hind_connections::runtime::turn::Turn;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
-use hind_logging::recent::{self, RecentLine};
+use hind_logging::log::recent::{self, RecentLine};
 use hind_model::management::{Answer, Caller, Cause, Fault, Query};
 use hind_web::broker::{Broker, LogLine, Pending};
 use hind_web::status::{Measurements, Monitor, Status};

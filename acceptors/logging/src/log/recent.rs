@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 use parking_lot::Mutex;
 use tracing::Level;
 
-use super::line::Logger;
-use super::log::pattern::LogEvent;
+use super::pattern::LogEvent;
+use crate::line::Logger;
 
 /// The lines that are kept of INFO, and as many of WARN and ERROR, which a flood of INFO lines must not displace.
 const LINES_MAX: usize = 500;
@@ -34,7 +34,7 @@ pub fn lines() -> Vec<RecentLine> {
     KEPT.lock().newest_first()
 }
 
-pub(crate) fn keep(event: &LogEvent<'_>) {
+pub(super) fn keep(event: &LogEvent<'_>) {
     let is_private =
         event.logger.starts_with("org.apache.activemq.audit") || event.logger == Logger::PLUGIN;
     if !is_private && event.level <= Level::INFO {
