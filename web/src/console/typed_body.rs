@@ -42,7 +42,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn push(&mut self, text: impl ToString) -> Option<()> {
+    fn push(&mut self, text: impl std::fmt::Display) -> Option<()> {
         (self.json.len() < self.length_max).then(|| self.json.push_str(&text.to_string()))
     }
 
