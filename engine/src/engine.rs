@@ -79,6 +79,7 @@ use crate::session::Session;
 use crate::session::connection_names::ConnectionNames;
 use crate::session::metadata::MetadataCounts;
 use crate::settings::{ClusteredSettings, Settings};
+use crate::site::Sites;
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::storage::{Liveness, Position};
@@ -119,6 +120,7 @@ pub struct Engine {
     mqtt_sessions: MqttSessions,
     roaming: Roaming,
     bridges: Bridges,
+    sites: Sites,
     scale_downs: ScaleDowns,
     management: Management,
     metadata: MetadataCounts,
@@ -159,6 +161,7 @@ impl Engine {
             mqtt_sessions: MqttSessions::default(),
             roaming: Roaming::default(),
             bridges: Bridges::default(),
+            sites: Sites::default(),
             scale_downs: ScaleDowns::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
@@ -317,6 +320,7 @@ impl Engine {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
             }
             Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
+            Command::Site(command) => self.sites.command(&mut self.cx, from, command, turn),
             Command::Advisory(command) => {
                 self.routing
                     .advisories

@@ -34,6 +34,7 @@ pub mod routing;
 mod scale_down;
 pub mod session;
 pub mod settings;
+mod site;
 pub mod state;
 pub mod storage;
 pub mod terminus;

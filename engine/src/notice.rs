@@ -3,6 +3,8 @@
 
 pub mod bridge;
 pub mod scale_down;
+#[doc(hidden)]
+pub mod site;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -261,6 +263,9 @@ pub enum Notice {
     },
     /// An event of the bridge with this name.
     Bridge(Arc<str>, bridge::BridgeEvent),
+    /// An event of a connection to another site.
+    #[doc(hidden)]
+    Site(Box<site::SiteEvent>),
     /// An event of a scale-down.
     ScaleDown(scale_down::ScaleDownEvent),
     /// Progress of the journal's recovery.

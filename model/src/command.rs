@@ -22,6 +22,7 @@ use crate::id::{
 use crate::message::{LargeBody, Message, Qos};
 use crate::outgoing::{OutgoingId, Report};
 use crate::security::user::Identity;
+use crate::site::SiteCommand;
 use crate::terminus::TerminusCommand;
 use crate::topology::Member;
 
@@ -56,6 +57,9 @@ pub enum Command {
     Advisory(AdvisoryCommand),
     /// The machine of an outgoing connection reports to the node.
     Outgoing(OutgoingId, Box<Report>),
+    /// A report about a link to another site.
+    #[doc(hidden)]
+    Site(SiteCommand),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.

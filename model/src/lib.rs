@@ -24,6 +24,8 @@ pub mod scale_down;
 pub mod security;
 pub mod selector;
 pub mod settings;
+#[doc(hidden)]
+pub mod site;
 pub mod terminus;
 pub mod time;
 pub mod topology;

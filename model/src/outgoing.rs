@@ -14,6 +14,7 @@ use crate::message::{Message, Properties};
 use crate::scale_down::{HandOver, Step};
 use crate::security::user::Credentials;
 use crate::settings::DivertRouting;
+use crate::site::{SiteOrder, SiteTask};
 use crate::topology::Member;
 
 /// Identifies one connection attempt. The node and its engine number theirs independently.
@@ -71,6 +72,9 @@ pub enum Task {
     Forward(Box<Forward>),
     /// Hand queues over to the other broker, step by step.
     ScaleDown(Box<HandOver>),
+    /// Carry the links to another site.
+    #[doc(hidden)]
+    Site(Box<SiteTask>),
 }
 
 /// The work of one connection of a Core bridge or a cluster bridge.
@@ -184,6 +188,9 @@ pub enum Order {
     Send(Arc<Message>),
     /// The next step of a scale-down.
     Step(Step),
+    /// An order about a link to another site. An accepted connection gets these too.
+    #[doc(hidden)]
+    Site(SiteOrder),
 }
 
 /// When a connection is tried again.

@@ -17,3 +17,4 @@ pub mod pair_lines;
 pub mod quota;
 mod scale_down_lines;
 mod shared_store_lines;
+mod site_lines;

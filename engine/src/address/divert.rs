@@ -43,6 +43,8 @@ pub struct Diverts {
     pub(crate) passed: Vec<AddressId>,
     /// The round-robin position among diverts that share a routing name.
     pub(crate) next: usize,
+    /// Rises with each change.
+    pub(crate) generation: u64,
 }
 
 impl Diverts {
@@ -54,6 +56,7 @@ impl Diverts {
             copies: 0,
             passed: Vec::new(),
             next: 0,
+            generation: 0,
         }
     }
 
@@ -81,6 +84,7 @@ impl Diverts {
     }
 
     pub(crate) fn insert(&mut self, divert: Arc<Divert>) {
+        self.generation += 1;
         let address = divert.deployment.address.clone();
         let name = divert.deployment.name.clone();
         match self.by_address.get_mut(&address) {
@@ -93,6 +97,7 @@ impl Diverts {
     }
 
     pub(crate) fn remove(&mut self, name: &str) -> bool {
+        self.generation += 1;
         let Some(divert) = self.by_name.remove(name) else {
             return false;
         };

@@ -21,7 +21,7 @@ impl Bridges {
     pub(crate) fn to_members(&self) -> impl Iterator<Item = (BridgeId, &Bridge, &MemberTarget)> {
         self.iter().filter_map(|(id, bridge)| match &bridge.target {
             Target::Member(target) => Some((id, bridge, target)),
-            Target::Configured(_) => None,
+            Target::Configured(_) | Target::Site(_) => None,
         })
     }
 

@@ -18,7 +18,7 @@ impl Bridges {
     ) -> impl Iterator<Item = (BridgeId, &Bridge, &BridgeDeployment)> {
         self.iter().filter_map(|(id, bridge)| match &bridge.target {
             Target::Configured(target) => Some((id, bridge, &*target.deployment)),
-            Target::Member(_) => None,
+            Target::Member(_) | Target::Site(_) => None,
         })
     }
 

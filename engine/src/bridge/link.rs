@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
-use hind_model::outgoing::{Caveat, Dial, Order, OutgoingId, Request, Retry, Task};
+use hind_model::outgoing::{Caveat, Dial, Order, OutgoingId, Request, Retry};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -20,6 +20,7 @@ use crate::context::Context;
 use crate::context::outgoing::Forwarded;
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
+use crate::notice::site::SiteEvent;
 use crate::routing::Router;
 use crate::turn::Turn;
 
@@ -70,7 +71,7 @@ struct Attempt {
     updates: Vec<Member>,
 }
 
-/// One Core bridge or cluster bridge.
+/// One Core bridge, cluster bridge or connection to another site.
 ///
 /// *Invariant*: `due` is the time of the next attempt if there is none; otherwise the limit for finishing it, or the time at
 /// which it counts as stable.
@@ -166,8 +167,12 @@ impl Bridge {
     }
 
     fn notice(&self, event: BridgeEvent, turn: &mut Turn<'_>) {
-        turn.notices
-            .push(Notice::Bridge(Arc::clone(&self.name), event));
+        turn.notices.push(match &self.target {
+            Target::Site(it) => {
+                Notice::Site(Box::new(SiteEvent::Connection(Arc::clone(it), event)))
+            }
+            _ => Notice::Bridge(Arc::clone(&self.name), event),
+        });
     }
 
     /// Sends an order to the machine of the connection, if there is one.
@@ -210,7 +215,9 @@ impl Bridge {
             Control::Started => "BRIDGE_STARTED",
             _ => "BRIDGE_STOPPED",
         };
-        router.notify_of_component(kind, &self.name, turn);
+        if matches!(self.target, Target::Configured(_)) {
+            router.notify_of_component(kind, &self.name, turn);
+        }
         match control {
             Control::Started => {}
             Control::Paused => self.notice(BridgeEvent::Paused, turn),
@@ -304,7 +311,7 @@ impl Bridge {
         discovered: &Discovered,
         turn: &mut Turn<'_>,
     ) -> Option<Dial> {
-        if cx.state.queues.named(&self.queue).is_none() {
+        if !self.queue.is_empty() && cx.state.queues.named(&self.queue).is_none() {
             self.await_queue(turn);
             return None;
         }
@@ -315,14 +322,13 @@ impl Bridge {
             self.await_discovery(turn);
             return None;
         };
-        let forward = self.target.forward(cx, &self.name, in_flight_max);
         let dial = Dial {
             id,
             address: Arc::clone(&endpoint.address),
             parameters: Arc::clone(&endpoint.parameters),
             credentials: self.target.credentials(&cx.settings),
             timeouts: self.target.timeouts(),
-            task: Task::Forward(Box::new(forward)),
+            task: self.target.task(cx, &self.name, in_flight_max),
         };
         self.attempt = Some(Attempt {
             id,
@@ -366,6 +372,9 @@ impl Bridge {
             attempt.connection = Some(from);
             self.last_connection = Some(from);
         }
+        if matches!(self.target, Target::Site(_)) {
+            cx.sites.dialled.insert(from);
+        }
         if self.control == Control::Paused {
             self.order(cx, Order::Pause(true), turn);
         }
@@ -400,6 +409,7 @@ impl Bridge {
         self.round.clear();
         let unconfirmed = std::mem::take(&mut self.forwarded.unconfirmed);
         match &mut self.target {
+            Target::Site(_) => {}
             Target::Member(target) => {
                 target.leaves = None;
                 let node = &target.member.node_id;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Core bridges and cluster bridges: when and where to connect (manual, chapters Core Bridges and Clusters).
+//! Core bridges, cluster bridges and broker connections: when and where to connect (manual, chapters Core Bridges and Clusters).
 //!
 //! Messages do not pass through here. The protocol machine of each connection consumes from the bridge's queue like a client.
 
@@ -9,6 +9,7 @@ mod endpoint;
 mod link;
 mod log;
 mod scale_down;
+mod site;
 mod target;
 mod trouble;
 
@@ -286,7 +287,11 @@ impl Bridges {
 
     /// Whether an earlier connection on the queue may still hold messages: the bridge's own, or one that is finishing.
     fn has_predecessor(&self, id: BridgeId, queue: &str, cx: &Context) -> bool {
-        let mut on_queue = self.all.iter().filter(|(_, it)| *it.queue == *queue);
+        // A connection to another site has no queue of its own, and follows only its namesake.
+        let site = self.all.get(&id).filter(|_| queue.is_empty());
+        let is_related =
+            |it: &Bridge| *it.queue == *queue && site.is_none_or(|of| of.name == it.name);
+        let mut on_queue = self.all.iter().filter(|(_, it)| is_related(it));
         on_queue.any(|(other, it)| {
             let is_open = it.last_connection.is_some_and(|it| cx.is_outgoing(it));
             is_open && (*other == id || !it.has_attempt() || it.is_ending())

@@ -117,7 +117,7 @@ impl Bridges {
         with_cluster: bool,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let is_meant = |target: &Target| with_cluster || matches!(target, Target::Configured(_));
+        let is_meant = |target: &Target| with_cluster || !matches!(target, Target::Member(_));
         let running = self
             .iter()
             .filter(|(_, it)| is_meant(&it.target) && it.control != Control::Stopped);
@@ -128,9 +128,10 @@ impl Bridges {
         all.any(|it| is_meant(&it.target) && it.last_connection.is_some())
     }
 
-    /// Starts all bridges.
+    /// Starts all bridges that start with the broker.
     pub(crate) fn start_all(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
-        for id in Vec::from_iter(self.iter().map(|(id, _)| id)) {
+        let all = self.iter().filter(|(_, it)| it.target.starts_by_itself());
+        for id in Vec::from_iter(all.map(|(id, _)| id)) {
             self.control(router, id, Control::Started, turn);
         }
     }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::ha::NodeId;
-use hind_model::ha::cluster::ClusterConnection;
-use hind_model::outgoing::{ClusterLink, Forward, Retry, Timeouts};
+use hind_model::ha::cluster::{ClusterConnection, Peers};
+use hind_model::outgoing::{ClusterLink, Forward, Retry, Task, Timeouts};
 use hind_model::security::user::Credentials;
 use hind_model::settings::{BridgeDeployment, DivertRouting};
+use hind_model::site::{BrokerConnection, SiteTask};
 use hind_model::topology::Member;
 
 use super::endpoint::{Discovered, Endpoint, connector_at, group_name, static_connectors};
@@ -23,6 +24,8 @@ pub(crate) enum Target {
     Configured(Configured),
     /// A cluster bridge.
     Member(MemberTarget),
+    /// A connection to another site. It has no queue; [`Sites`](crate::site::Sites) decides on its links.
+    Site(Arc<BrokerConnection>),
 }
 
 /// The target of a Core bridge: any of its connectors at first, and then the same node for as long as the settings allow.
@@ -59,13 +62,20 @@ impl Target {
     pub fn discovery_group(&self) -> Option<&str> {
         match self {
             Self::Configured(it) => group_name(&it.deployment.peers),
+            Self::Site(it) => group_name(&it.peers),
             Self::Member(_) => None,
         }
+    }
+
+    /// Whether it starts with the broker, and not by an operator or a lock coordinator.
+    pub(super) fn starts_by_itself(&self) -> bool {
+        !matches!(self, Self::Site(it) if !it.auto_start || it.lock_coordinator.is_some())
     }
 
     pub(super) fn retry(&self) -> Retry {
         match self {
             Self::Configured(it) => it.deployment.retry,
+            Self::Site(it) => it.retry,
             Self::Member(MemberTarget { connection, .. }) => Retry {
                 interval: connection.retry_interval,
                 multiplier: connection.retry_interval_multiplier,
@@ -79,6 +89,7 @@ impl Target {
     pub(super) fn timeouts(&self) -> Timeouts {
         match self {
             Self::Configured(it) => it.deployment.timeouts,
+            Self::Site(it) => it.timeouts,
             Self::Member(MemberTarget { connection, .. }) => Timeouts {
                 check_period: connection.check_period,
                 connection_ttl: Some(connection.connection_ttl),
@@ -91,6 +102,7 @@ impl Target {
     pub(super) fn finish_timeout(&self) -> Duration {
         match self {
             Self::Configured(it) => it.deployment.pending_ack_timeout,
+            Self::Site(it) => it.timeouts.call_timeout,
             Self::Member(it) => it.connection.call_timeout,
         }
     }
@@ -99,6 +111,7 @@ impl Target {
         let user = settings.cluster.user.as_ref();
         match self {
             Self::Configured(it) => it.deployment.credentials.clone(),
+            Self::Site(it) => it.credentials.clone(),
             Self::Member(_) => Credentials {
                 user: user.map(|it| it.name.clone()),
                 password: user.map(|it| it.password.clone()),
@@ -116,6 +129,7 @@ impl Target {
         let all = match self {
             Self::Configured(it) => it.round(cx, discovered, failures),
             Self::Member(it) => it.round(),
+            Self::Site(it) => listed(&it.peers, cx, discovered),
         };
         let mut round = VecDeque::<Endpoint>::new();
         for endpoint in all {
@@ -127,10 +141,17 @@ impl Target {
     }
 
     /// The task of a connection.
-    pub(super) fn forward(&self, cx: &Context, name: &Arc<str>, in_flight_max: u32) -> Forward {
+    pub(super) fn task(&self, cx: &Context, name: &Arc<str>, in_flight_max: u32) -> Task {
         let node_id = NodeId::named(&cx.node_id).unwrap_or(NodeId::NONE);
         let name = Arc::clone(name);
-        match self {
+        let forward = match self {
+            Self::Site(connection) => {
+                return Task::Site(Box::new(SiteTask {
+                    connection: Arc::clone(connection),
+                    node_id: Arc::clone(&cx.node_id),
+                    wildcard: cx.settings.wildcard,
+                }));
+            }
             Self::Configured(Configured { deployment, .. }) => Forward {
                 name,
                 node_id,
@@ -163,22 +184,34 @@ impl Target {
                 min_large_message_size: target.connection.min_large_message_size,
                 cluster: Some(target.link(&cx.settings)),
             },
-        }
+        };
+        Task::Forward(Box::new(forward))
     }
+}
+
+/// The static connectors, or the brokers that the discovery group has found.
+fn listed(peers: &Peers, cx: &Context, discovered: &Discovered) -> Vec<Endpoint> {
+    let known = &cx.settings.cluster.connectors;
+    let found = group_name(peers).map(|group| discovered.of(group));
+    // The brokers of a cluster's discovery group are reached like its members, for example with TLS.
+    let mut connections = cx.settings.cluster.connections.iter();
+    let cluster = connections.find(|it| it.peers == *peers);
+    let parameters = cluster.map_or(&[][..], |it| &it.connector.parameters);
+    let found = found.into_iter().flatten();
+    let found = found.map(|address| Endpoint::announced(address, known, parameters));
+    Vec::from_iter(
+        static_connectors(peers)
+            .iter()
+            .map(Endpoint::of)
+            .chain(found),
+    )
 }
 
 impl Configured {
     fn round(&self, cx: &Context, discovered: &Discovered, failures: u32) -> Vec<Endpoint> {
-        let (deployment, known) = (&self.deployment, &cx.settings.cluster.connectors);
+        let deployment = &self.deployment;
         let connectors = static_connectors(&deployment.peers);
-        let found = group_name(&deployment.peers).map(|group| discovered.of(group));
-        let found = found.into_iter().flatten();
-        // The brokers of a cluster's discovery group are reached like its members, for example with TLS.
-        let mut connections = cx.settings.cluster.connections.iter();
-        let cluster = connections.find(|it| it.peers == deployment.peers);
-        let parameters = cluster.map_or(&[][..], |it| &it.connector.parameters);
-        let found = found.map(|address| Endpoint::announced(address, known, parameters));
-        let listed = Vec::from_iter(connectors.iter().map(Endpoint::of).chain(found));
+        let listed = listed(&deployment.peers, cx, discovered);
         let Some(node) = &self.node else {
             return listed;
         };

@@ -10,6 +10,7 @@ mod memory;
 pub(crate) mod outgoing;
 pub(crate) mod plugin_log;
 mod schedule;
+pub(crate) mod site_watch;
 pub(crate) mod unfinished;
 
 use std::collections::VecDeque;
@@ -38,6 +39,7 @@ use callers::Callers;
 use clients::Checks;
 use denials::Denials;
 use outgoing::Forwarded;
+use site_watch::SiteWatch;
 use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
@@ -58,6 +60,7 @@ pub(crate) struct Context {
     pub clients: IndexedMap<ConnectionId, Box<Client>>,
     /// The connections in `clients` that this broker has made, each with the counts of its closed consumers.
     pub outgoing: OrderedMap<ConnectionId, Forwarded>,
+    pub sites: SiteWatch,
     /// The callers of management queries, which have no connection.
     pub callers: Callers,
     /// The connections whose producers are blocked.
@@ -117,6 +120,7 @@ impl Context {
             gate: Gate::default(),
             clients: IndexedMap::default(),
             outgoing: OrderedMap::new(),
+            sites: SiteWatch::default(),
             callers: Callers::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),

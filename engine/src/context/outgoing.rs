@@ -41,6 +41,11 @@ impl Context {
         self.outgoing.contains_key(&id)
     }
 
+    /// Whether it is outgoing, and not to another site. The consumers of such a connection are not announced.
+    pub(crate) fn is_core_bridge(&self, id: ConnectionId) -> bool {
+        self.is_outgoing(id) && !self.sites.dialled.contains(&id)
+    }
+
     /// The connections that this broker has accepted, from `first` on.
     pub(crate) fn accepted(
         &self,

@@ -7,6 +7,7 @@ use hind_model::command::{ConsumerOpen, Outcome, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
+use hind_model::site::FEDERATION_NAME;
 
 use super::Consumers;
 use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_subscription};
@@ -213,7 +214,7 @@ impl Consumers {
         router
             .cx
             .log_consumer((from, id), queue_id, Change::Opened, turn);
-        if !router.cx.is_outgoing(from) {
+        if !router.cx.is_core_bridge(from) {
             router.notify_of_consumer((from, id), queue_id, None, turn);
         }
         router
@@ -236,7 +237,7 @@ pub(crate) fn make_exclusive(cx: &mut Context, key: ConsumerKey) {
 
 /// Closes a consumer. After an orderly close its unsettled messages are released. After a broken connection (`failed`)
 /// they count a delivery attempt, so that a message that crashes its consumers ends in the dead-letter address. The
-/// broken link of a bridge is no fault of its messages.
+/// broken link of a bridge or a federation is no fault of its messages.
 pub(crate) fn close_consumer(
     router: &mut Router<'_>,
     purges: &mut Purges,
@@ -264,10 +265,10 @@ pub(crate) fn close_consumer(
     };
     let is_bridge = router.cx.count_forwarded(key.0, &consumer);
     let unsettled = consumer.unsettled.drain();
-    if !is_bridge {
+    if !router.cx.is_core_bridge(key.0) {
         router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
     }
-    let outcome = if failed && !is_bridge {
+    let outcome = if failed && !is_bridge && !is_federated(router.cx, key.0, &consumer) {
         Outcome::Failed
     } else {
         Outcome::Released
@@ -281,6 +282,11 @@ pub(crate) fn close_consumer(
         outcome,
         turn,
     );
+}
+
+fn is_federated(cx: &Context, client: ConnectionId, consumer: &Consumer) -> bool {
+    let session = (cx.clients.get(client)).and_then(|it| it.sessions.get(&consumer.session));
+    session.is_some_and(|it| it.metadata.contains_key(FEDERATION_NAME))
 }
 
 /// Applies `outcome` to the unsettled messages of a consumer that will not resume. If it was the last one, the queue

@@ -167,6 +167,7 @@ impl Engine {
             self.metadata.forget(*session);
         }
         self.cx.blocks.forget(client);
+        self.sites.closed(&mut self.cx, client);
         if let Some(forwarded) = self.cx.outgoing.remove(&client) {
             self.bridges
                 .connection_closed(&mut router!(self), client, forwarded, turn);

@@ -327,6 +327,12 @@ const JOBS: &[Job] = &[
         deadline: |engine, now| engine.scale_downs.deadline(now),
         run: Engine::continue_scale_downs,
     },
+    // The links to other sites.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.sites.is_in_use()),
+        deadline: |engine, now| engine.sites.deadline(&engine.cx, now),
+        run: |engine, turn| engine.sites.review(&mut router!(engine), turn),
+    },
     // Dispatch and depaging.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),

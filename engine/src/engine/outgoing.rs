@@ -6,6 +6,7 @@ use std::sync::Arc;
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report};
+use hind_model::site::SiteSettings;
 
 use super::Engine;
 use crate::context::outgoing::Forwarded;
@@ -29,7 +30,14 @@ impl Engine {
 
     /// How each deployed Core bridge finds its target.
     pub fn bridge_peers(&self) -> impl Iterator<Item = &Peers> {
-        self.bridges.configured().map(|(_, _, it)| &it.peers)
+        let sites = self.bridges.sites().map(|(_, _, it)| &it.peers);
+        (self.bridges.configured().map(|(_, _, it)| &it.peers)).chain(sites)
+    }
+
+    /// Takes the connections to other sites for the next [`Engine::start`] or [`Engine::reconfigure`].
+    #[doc(hidden)]
+    pub fn configure_sites(&mut self, settings: Arc<SiteSettings>) {
+        self.sites.settings = settings;
     }
 
     /// Handles a report from the machine of an outgoing connection.
@@ -49,8 +57,17 @@ impl Engine {
                     .report(&mut self.cx, (number, from), report, turn);
             }
             OutgoingId::Engine(number) => {
+                let established = match &report {
+                    Report::Established { node_id, .. } => Some(node_id.clone()),
+                    _ => None,
+                };
                 self.bridges
                     .report(&mut router!(self), (number, from), report, turn);
+                if let Some(node) = established
+                    && let Some(connection) = self.bridges.site_of(from)
+                {
+                    self.sites.established(&mut self.cx, from, connection, node);
+                }
             }
         }
     }
@@ -64,9 +81,11 @@ impl Engine {
         }
     }
 
-    /// Deploys the configured bridges, and those that operators have created.
+    /// Deploys the configured bridges, those that operators have created, and the connections to other sites.
     pub(super) fn deploy_bridges(&mut self, turn: &mut Turn<'_>) {
         let wanted = bridge_deployments(&self.cx, turn);
         self.bridges.deploy_all(&mut router!(self), wanted, turn);
+        let wanted = &self.sites.settings;
+        self.bridges.deploy_sites(&mut router!(self), wanted, turn);
     }
 }

@@ -30,6 +30,9 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         session.since = turn.now.wall;
+        if self.cx.sites.dialled.contains(&from) {
+            session.trust();
+        }
         if let Some(client) = self.cx.clients.get_mut(from) {
             client.sessions.insert(id, Box::new(session));
             if self.cx.is_outgoing(from) {

@@ -94,7 +94,7 @@ const fn get(getter: &'static str, read: fn(Look<'_, Bridge>) -> Json) -> Attrib
 fn setting(of: Look<'_, Bridge>, read: impl Fn(&BridgeDeployment) -> Json) -> Json {
     match &of.at.target {
         Target::Configured(target) => read(&target.deployment),
-        Target::Member(_) => Json::Null,
+        Target::Member(_) | Target::Site(_) => Json::Null,
     }
 }
 
@@ -143,7 +143,7 @@ pub(super) fn state(of: Look<'_, Bridge>) -> Json {
     };
     let node = match &bridge.target {
         Target::Member(target) => Some(&target.member.node_id),
-        Target::Configured(_) => None,
+        Target::Configured(_) | Target::Site(_) => None,
     };
     let trouble = bridge.trouble(of.cx, of.now.wall);
     let refusal = match trouble {

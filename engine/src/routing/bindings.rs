@@ -16,6 +16,7 @@ use super::delete_address::AddressDeletions;
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
 use crate::context::Context;
+use crate::context::site_watch::Subject;
 use crate::retained::RESERVED;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
@@ -141,6 +142,7 @@ impl Router<'_> {
         record.temporary &= auto_created;
         let id = record.id;
         if existing.as_ref() != Some(&record) {
+            self.cx.sites.note(Subject::Address(id));
             let unit = [Record::Address(record.clone())];
             self.cx.commit(from, &unit, true, turn);
         }
@@ -376,6 +378,7 @@ impl Router<'_> {
         let record = address.map(|address| address.record.clone());
         self.cx
             .commit(from, &[Record::AddressRemoved(id)], false, turn);
+        self.cx.sites.note(Subject::Address(id));
         if let Some(record) = record {
             self.undeploy_retroactive(&record.name, turn);
             report_address(self, &record, false, turn);

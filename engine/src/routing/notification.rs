@@ -13,6 +13,7 @@ use crate::cluster::notification::{CONSUMER_CLOSED, CONSUMER_CREATED, TYPE};
 use crate::cluster::outbound::{cluster_name, routing_name, selector_of};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::site_watch::Subject;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
@@ -26,6 +27,7 @@ const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 impl Router<'_> {
     /// Sends `BINDING_ADDED` after a queue was created, or `BINDING_REMOVED` before it is deleted.
     pub(super) fn notify_of_binding(&mut self, id: QueueId, added: bool, turn: &mut Turn<'_>) {
+        self.cx.sites.note(Subject::Queue(id));
         let (Some(to), Some(queue)) =
             (self.cx.notification_address(), self.cx.state.queues.get(id))
         else {
@@ -56,6 +58,7 @@ impl Router<'_> {
         turn: &mut Turn<'_>,
     ) {
         self.cluster.note_local_change(queue, consumer.is_some());
+        self.cx.sites.note(Subject::Queue(queue));
         let to = self.cx.notification_address();
         let is_wanted = to.is_some() || !self.cluster.feeds.is_empty();
         let Some(queue) = self.cx.state.queues.get(queue).filter(|_| is_wanted) else {

@@ -131,6 +131,11 @@ impl Session {
         }
     }
 
+    /// Exempts the session from permission checks.
+    pub(crate) fn trust(&mut self) {
+        self.trusted = true;
+    }
+
     /// A trusted session, for work that the broker does on an already authorized request.
     pub(crate) fn internal() -> Self {
         Self {

@@ -48,3 +48,19 @@ pub enum Step {
     /// Authentication failed.
     Refuse,
 }
+
+/// The client's side of a challenge-response mechanism, for one outgoing connection.
+#[doc(hidden)]
+pub trait ClientExchange: std::fmt::Debug + Send {
+    /// The name of the mechanism, such as `SCRAM-SHA-256`.
+    fn name(&self) -> &str;
+
+    /// The initial response for `None`. Otherwise the response to a challenge, or to the data of a successful outcome.
+    ///
+    /// # Errors
+    /// Why the server's message is not acceptable.
+    fn respond(&mut self, challenge: Option<&[u8]>) -> Result<Vec<u8>, String>;
+
+    /// Whether the server has proved what the mechanism requires of it.
+    fn is_complete(&self) -> bool;
+}

@@ -73,6 +73,7 @@ fn is_answered(command: &Command) -> bool {
         Command::Meet(_)
         | Command::MeetInGroup(..)
         | Command::Outgoing(..)
+        | Command::Site(_)
         | Command::Download(..) => false,
         Command::Consumer(_, command) => match command {
             ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_) => true,

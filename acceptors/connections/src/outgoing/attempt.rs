@@ -47,6 +47,7 @@ async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<Socket> {
     let is_cluster = match &dial.task {
         Task::Forward(forward) => forward.cluster.is_some(),
         Task::Membership | Task::ScaleDown(_) => true,
+        Task::Site(_) => false,
     };
     let connecting = async {
         match is_cluster {

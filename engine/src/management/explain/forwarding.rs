@@ -41,7 +41,7 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
             .manage(&format!("bridge.{}", bridge.name), operation, &[])
     };
     let (subject, restart, repair) = match &bridge.target {
-        Target::Configured(_) => (
+        Target::Configured(_) | Target::Site(_) => (
             format!("The bridge {}", bridge.name),
             call("start"),
             "Start the other broker, or correct the bridge's connector, credentials or forwarding address.".to_owned(),

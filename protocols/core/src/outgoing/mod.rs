@@ -69,6 +69,7 @@ pub fn connection(
         Task::ScaleDown(task) => Box::new(Link::open(dial.id, client, now, out, |cx| {
             ScaleDown::start(dial, (**task).clone(), options, cx)
         })),
+        Task::Site(_) => unreachable!("the host runs AMQP for a broker connection"),
         Task::Membership => Box::new(Link::open(dial.id, client, now, out, |cx| {
             Membership::start(&dial.credentials, options.reach.clone(), cx)
         })),

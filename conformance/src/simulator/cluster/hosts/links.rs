@@ -88,6 +88,7 @@ impl Hosts {
             Task::Forward(forward) => &*forward.queue,
             Task::ScaleDown(_) => "a scale-down",
             Task::Membership => "the cluster",
+            Task::Site(task) => &*task.connection.name,
         };
         let (id, address) = (dial.id, &dial.address);
         let what = format_args!("dials {address} for {task}: {id:?}, link {link}");

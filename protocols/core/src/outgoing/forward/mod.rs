@@ -276,7 +276,7 @@ impl Job for Forwarder {
             Order::Pause(is_paused) => self.transfer.pause(is_paused),
             Order::Finish => self.transfer.finish(),
             Order::Send(message) => self.send_as_it_is(message, cx),
-            Order::Step(_) => {}
+            Order::Step(_) | Order::Site(_) => {}
         }
         Ok(())
     }

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The links that a policy wants for one address or queue.
+
+use std::sync::Arc;
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::ConnectionId;
+use hind_model::site::{Direction, FEDERATION_NAME, Policy, PolicyKind, Resource, Scope};
+
+use crate::address::divert::Diverts;
+use crate::cluster::outbound::{is_announced, selector_of};
+use crate::context::Context;
+use crate::context::site_watch::Subject;
+use crate::queue::Queue;
+
+/// The start of the names of mirrors' queues, and of federation's control addresses.
+const INTERNAL: &str = "$ACTIVEMQ_ARTEMIS_";
+
+/// What tells a link from the others of its connection.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Wanted {
+    /// The index of the policy.
+    pub policy: usize,
+    pub local: Resource,
+    pub routing: RoutingType,
+    pub selector: Arc<str>,
+    pub priority: Option<i32>,
+}
+
+/// Applies one policy of one connection.
+pub(super) struct Demand<'a> {
+    pub cx: &'a Context,
+    pub diverts: &'a Diverts,
+    pub connection: ConnectionId,
+    /// The other site's node id.
+    pub node: Option<&'a str>,
+    pub index: usize,
+    pub policy: &'a Policy,
+}
+
+impl Demand<'_> {
+    /// Appends the links that a subject wants, some maybe twice. Returns the number of items that it has examined.
+    pub fn collect(&self, subject: Subject, wanted: &mut Vec<Wanted>) -> usize {
+        let policy = self.policy;
+        let follows_demand = policy.direction == Direction::From && !policy.tuning.ignores_demand;
+        match (subject, policy.scope) {
+            (Subject::Address(id), Scope::Address) if !follows_demand => {
+                let address = self.cx.state.addresses.get(id);
+                wanted.extend(address.and_then(|it| self.of_address(&it.record.name)));
+            }
+            (Subject::Queue(id), scope) if let Some(queue) = self.cx.state.queues.get(id) => {
+                match (scope, follows_demand) {
+                    _ if self.serves_this_site(queue) => {}
+                    (Scope::Address, true) => return self.of_subscription(queue, wanted),
+                    (Scope::Address, false) => {}
+                    _ if !self.selects(queue.address_name(), Some(queue.name())) => {}
+                    (Scope::Queue, true) => return self.of_consumers(queue, wanted),
+                    (Scope::Queue, false) => wanted.push(self.of_queue(queue, "".into(), 0)),
+                }
+            }
+            _ => {}
+        }
+        1
+    }
+
+    /// The broker's own addresses are selected only by their full name.
+    fn selects(&self, address: &str, queue: Option<&str>) -> bool {
+        let settings = &self.cx.settings;
+        let is_own = !is_announced(settings, address) || address.starts_with(INTERNAL);
+        let mut includes = self.policy.includes.iter();
+        (!is_own || includes.any(|it| it.address == address || Some(&*it.queue) == queue))
+            && self.policy.selects(&settings.wildcard, address, queue)
+    }
+
+    /// Whether the queue collects an address's messages for the other site. As demand, it would keep both directions open.
+    fn serves_this_site(&self, queue: &Queue) -> bool {
+        let name = &**queue.name();
+        let own_bridge = name.strip_prefix("amqp-bridge-");
+        let own_bridge = own_bridge.and_then(|it| it.strip_prefix(&*self.policy.group));
+        let puller = name.strip_prefix("federation.");
+        let puller = puller.and_then(|it| it.rsplit_once(".node."));
+        own_bridge.is_some_and(|it| it.starts_with("-policy-"))
+            || puller.is_some_and(|(_, node)| Some(node) == self.node)
+    }
+
+    fn of_address(&self, name: &Arc<str>) -> Option<Wanted> {
+        let address = self.cx.state.addresses.named(name)?;
+        let is_selected = address.has(RoutingType::Multicast) && self.selects(name, None);
+        let policy = self.policy;
+        is_selected.then(|| Wanted {
+            policy: self.index,
+            local: Resource {
+                address: Arc::clone(name),
+                queue: None,
+            },
+            routing: RoutingType::Multicast,
+            selector: policy.filter.as_str().into(),
+            priority: policy.priority.filter(|_| !policy.tuning.omits_priority),
+        })
+    }
+
+    /// A queue is demand on its address, and on the addresses that are diverted to it.
+    fn of_subscription(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {
+        let (policy, address) = (self.policy, queue.address_name());
+        if queue.routing() == RoutingType::Multicast
+            && let Some(mut link) = self.of_address(address)
+        {
+            // The messages of such a link must not reach the queues that have a link of their own.
+            let has_filter = policy.kind.is_federation() && !policy.tuning.ignores_queue_filters;
+            if has_filter {
+                link.selector = Arc::clone(&queue.record().filter);
+            }
+            if has_filter || self.cx.settings.wildcard.is_wildcard(address) {
+                link.local.queue = Some(Arc::clone(queue.name()));
+            }
+            wanted.push(link);
+        }
+        let mut examined = 1;
+        for divert in self.diverts.iter().take_while(|_| policy.divert_bindings) {
+            examined += 1;
+            if divert.deployment.forwarding.contains(address) {
+                wanted.extend(self.of_address(&divert.deployment.address));
+            }
+        }
+        examined
+    }
+
+    fn of_consumers(&self, queue: &Queue, wanted: &mut Vec<Wanted>) -> usize {
+        let (cx, policy) = (self.cx, self.policy);
+        for (&(client, _), consumer) in queue.consumers() {
+            let client_state = cx.clients.get(client);
+            let Some(session) = client_state.and_then(|it| it.sessions.get(&consumer.session))
+            else {
+                continue;
+            };
+            let is_other_site = client == self.connection
+                || self.node.is_some() && session.client_id.as_deref() == self.node;
+            let is_federated =
+                policy.kind.is_federation() && session.metadata.contains_key(FEDERATION_NAME);
+            if is_other_site
+                || is_federated && !policy.include_federated
+                || cx.is_core_bridge(client)
+            {
+                continue;
+            }
+            let selector = match policy.tuning.ignores_consumer_filters {
+                true => "".into(),
+                false => selector_of(consumer),
+            };
+            let priority = i32::from(consumer.priority);
+            let base = i32::from(!policy.tuning.ignores_consumer_priorities) * priority;
+            let mut link = self.of_queue(queue, selector, base);
+            if is_federated {
+                // Lowering it again would add a link for each round of a ring.
+                link.priority = Some(priority);
+            }
+            wanted.push(link);
+        }
+        1 + queue.consumers().len()
+    }
+
+    fn of_queue(&self, queue: &Queue, selector: Arc<str>, priority: i32) -> Wanted {
+        let policy = self.policy;
+        let takes_queue_filter = policy.direction == Direction::From
+            && !policy.tuning.ignores_queue_filters
+            && (policy.kind == PolicyKind::Bridge || policy.kind.is_federation());
+        let own = &queue.record().filter;
+        let selector = match (policy.filter.as_str(), selector) {
+            ("", selector) if !takes_queue_filter || own.is_empty() => selector,
+            ("", selector) if selector.is_empty() => Arc::clone(own),
+            // The queue would discard a message that passes only the consumer's selector.
+            ("", selector) => format!("({selector}) AND ({own})").into(),
+            (filter, _) => filter.into(),
+        };
+        let adjusted = priority.saturating_add(policy.priority_adjustment);
+        Wanted {
+            policy: self.index,
+            local: Resource {
+                address: Arc::clone(queue.address_name()),
+                queue: Some(Arc::clone(queue.name())),
+            },
+            routing: queue.routing(),
+            selector,
+            priority: (!policy.tuning.omits_priority).then(|| policy.priority.unwrap_or(adjusted)),
+        }
+    }
+}

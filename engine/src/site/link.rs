@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The state of one link to another site.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::site::{Direction, Link, SiteOrder};
+use hind_model::time::Instant;
+
+/// The shortest pause before a failed link is attached again.
+const RETRY_MIN: Duration = Duration::from_millis(10);
+/// The first and the longest pause between two looks at the queue of a link that pulls batches.
+const POLL: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(256));
+
+/// What a link waits for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Stage {
+    /// The other site's answer.
+    Attaching,
+    /// The end of its demand, or a failure.
+    Attached,
+    /// New demand, or its idle timeout.
+    Idle,
+    /// The completion of its messages in flight.
+    Closing,
+    /// Its next attempt.
+    Failed,
+    /// A new connection, or the other site's report of the resource: it has used up its attempts.
+    GivenUp,
+}
+
+/// A link that is wanted, or still open.
+///
+/// *Invariant*: `due` is the end of the idle timeout or of the pause after a failure, or else the next look at the queue.
+#[derive(Debug)]
+pub(crate) struct LinkState {
+    pub link: Arc<Link>,
+    pub stage: Stage,
+    /// Why it has failed, or why its target has refused the last message.
+    pub error: Option<Box<str>>,
+    /// The messages that its target has stored.
+    pub messages: u64,
+    /// The addresses and queues that want it.
+    pub(super) demand: u32,
+    pub(super) due: Option<Instant>,
+    failures: u32,
+    /// Set while it waits for its next batch: the pause before the next look at its queue.
+    poll: Option<Duration>,
+}
+
+/// What follows a change of a [`LinkState`].
+pub(super) enum Next {
+    Nothing,
+    Order(SiteOrder),
+    Forget,
+}
+
+impl LinkState {
+    /// A link that begins to attach when it is [demanded](Self::demanded).
+    pub(super) fn new(link: Link) -> Self {
+        Self {
+            link: Arc::new(link),
+            stage: Stage::Closing,
+            error: None,
+            messages: 0,
+            demand: 0,
+            due: None,
+            failures: 0,
+            poll: None,
+        }
+    }
+
+    pub(super) fn attach(&mut self) -> Next {
+        (self.stage, self.due, self.poll) = (Stage::Attaching, None, None);
+        Next::Order(SiteOrder::Attach(Arc::clone(&self.link)))
+    }
+
+    fn close(&mut self) -> Next {
+        (self.stage, self.due) = (Stage::Closing, None);
+        Next::Order(SiteOrder::Close(self.link.id))
+    }
+
+    /// One more address or queue wants it.
+    pub(super) fn demanded(&mut self, now: Instant) -> Next {
+        self.demand += 1;
+        if self.stage != Stage::Idle {
+            return Next::Nothing;
+        }
+        (self.stage, self.due) = (Stage::Attached, self.poll.map(|_| now));
+        Next::Order(SiteOrder::Pause(self.link.id, false))
+    }
+
+    /// One fewer wants it. `exists`: its local end is still there.
+    pub(super) fn released(&mut self, exists: bool, now: Instant) -> Next {
+        self.demand -= 1;
+        let policy = &self.link.policy;
+        match self.stage {
+            _ if self.demand > 0 => Next::Nothing,
+            Stage::Attached if exists && policy.direction == Direction::From => {
+                (self.stage, self.due) = (Stage::Idle, Some(now.after(policy.tuning.idle_timeout)));
+                Next::Order(SiteOrder::Pause(self.link.id, true))
+            }
+            Stage::Attaching | Stage::Attached => self.close(),
+            Stage::Idle | Stage::Closing => Next::Nothing,
+            Stage::Failed | Stage::GivenUp => Next::Forget,
+        }
+    }
+
+    pub(super) fn attached(&mut self) -> Next {
+        if self.stage == Stage::Attaching {
+            (self.stage, self.error) = (Stage::Attached, None);
+        }
+        Next::Nothing
+    }
+
+    pub(super) fn moved(&mut self) {
+        self.messages += 1;
+        (self.failures, self.error) = (0, None);
+    }
+
+    pub(super) fn closed(&mut self) -> Next {
+        match self.demand {
+            0 => Next::Forget,
+            _ => self.attach(),
+        }
+    }
+
+    pub(super) fn failed(&mut self, reason: Box<str>, now: Instant) -> Next {
+        if self.demand == 0 {
+            return Next::Forget;
+        }
+        let tuning = &self.link.policy.tuning;
+        // A link that is attached and closed again at once must not use up its attempts, nor retry without a pause.
+        let was_attached = self.stage == Stage::Attached;
+        let is_over = !was_attached
+            && tuning
+                .recovery_attempts
+                .is_some_and(|it| self.failures >= it);
+        let doubled = (tuning.recovery_delay_min).saturating_mul(1 << self.failures.min(16));
+        let pause = doubled.min(tuning.recovery_delay_max).max(RETRY_MIN);
+        self.failures = self.failures.saturating_add(1);
+        self.error = Some(reason);
+        (self.stage, self.due) = match is_over {
+            true => (Stage::GivenUp, None),
+            false => (Stage::Failed, Some(now.after(pause))),
+        };
+        Next::Nothing
+    }
+
+    /// The other site has the link's resource now.
+    pub(super) fn retry(&mut self) -> Next {
+        match self.stage {
+            Stage::Failed | Stage::GivenUp => self.attach(),
+            _ => Next::Nothing,
+        }
+    }
+
+    pub(super) fn starved(&mut self, now: Instant) -> Next {
+        self.poll = Some(POLL.0);
+        if self.stage == Stage::Attached {
+            self.due = Some(now);
+        }
+        Next::Nothing
+    }
+
+    /// `due` has passed. `is_empty`: the local queue has no message that waits for a consumer.
+    pub(super) fn expire(&mut self, is_empty: bool, now: Instant) -> Next {
+        self.due = None;
+        match (self.stage, self.poll) {
+            (Stage::Idle, _) => self.close(),
+            (Stage::Failed, _) => self.attach(),
+            (Stage::Attached, Some(_)) if is_empty => {
+                self.poll = None;
+                Next::Order(SiteOrder::Pull(self.link.id))
+            }
+            (Stage::Attached, Some(pause)) => {
+                (self.due, self.poll) = (Some(now.after(pause)), Some(POLL.1.min(pause * 2)));
+                Next::Nothing
+            }
+            _ => Next::Nothing,
+        }
+    }
+}

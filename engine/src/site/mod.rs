@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The links to other sites: which ones the policies want, and their retries; see [`hind_model::site`].
+//!
+//! [`Bridges`](crate::bridge::Bridges) makes the connections. Messages do not pass through here.
+
+mod demand;
+mod link;
+mod peer;
+
+use std::sync::Arc;
+
+use hind_model::id::ConnectionId;
+use hind_model::ordered::OrderedMap;
+use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
+use hind_model::time::{Instant, Now};
+
+use crate::context::Context;
+use crate::routing::Router;
+use crate::turn::Turn;
+
+pub(crate) use peer::Peer;
+
+/// The other sites that are connected, whichever side has made the connection.
+#[derive(Debug, Default)]
+pub(crate) struct Sites {
+    pub settings: Arc<SiteSettings>,
+    peers: OrderedMap<ConnectionId, Peer>,
+    /// The diverts' [generation](crate::address::divert::Diverts::generation) that the links reflect.
+    diverts: u64,
+}
+
+impl Sites {
+    /// A connection that this broker has made is established. `node` is the other site's id.
+    pub(crate) fn established(
+        &mut self,
+        cx: &mut Context,
+        id: ConnectionId,
+        connection: &BrokerConnection,
+        node: Option<Arc<str>>,
+    ) {
+        let peer = self.peer(cx, id);
+        peer.node = node;
+        for policy in &connection.policies {
+            peer.adopt(Arc::clone(policy));
+        }
+    }
+
+    /// A connection is gone, and its links with it.
+    pub(crate) fn closed(&mut self, cx: &mut Context, id: ConnectionId) {
+        if self.peers.remove(&id).is_some() && self.peers.is_empty() {
+            cx.sites.is_on = false;
+            cx.sites.changed.clear();
+        }
+        cx.sites.dialled.remove(&id);
+    }
+
+    /// Handles a report from the machine of a connection.
+    pub(crate) fn command(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        command: SiteCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        self.peer(cx, from).command(cx, command, turn);
+    }
+
+    fn peer(&mut self, cx: &mut Context, id: ConnectionId) -> &mut Peer {
+        cx.sites.is_on = true;
+        self.peers.entry(id).or_insert_with(|| Peer::new(id))
+    }
+
+    /// Whether any other site is connected.
+    pub(crate) fn is_in_use(&self) -> bool {
+        !self.peers.is_empty()
+    }
+
+    /// When [`Sites::review`] has work.
+    pub(crate) fn deadline(&self, cx: &Context, now: Now) -> Option<Instant> {
+        if !self.is_in_use() {
+            return None;
+        }
+        match cx.sites.changed.is_empty() {
+            true => self.peers.values().filter_map(|it| it.deadline(now)).min(),
+            false => Some(now.monotonic),
+        }
+    }
+
+    /// Starts and ends links as the demand has changed, and runs their timers.
+    pub(crate) fn review(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
+        let (cx, diverts) = (&mut *router.cx, &router.own.diverts);
+        if std::mem::replace(&mut self.diverts, diverts.generation) != diverts.generation {
+            self.peers.values_mut().for_each(Peer::rescan);
+        }
+        while !cx.is_exhausted()
+            && let Some(subject) = cx.sites.changed.pop_first()
+        {
+            for peer in self.peers.values_mut() {
+                peer.review(cx, diverts, subject, turn);
+            }
+        }
+        for peer in self.peers.values_mut() {
+            peer.expire(cx, turn);
+            peer.scan(cx, diverts, turn);
+        }
+    }
+}

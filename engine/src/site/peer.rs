@@ -1,0 +1,322 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The policies and links of one connection to another site.
+
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::outgoing::Order;
+use hind_model::site::{Link, LinkId, Policy, Resource, SiteCommand, SiteOrder};
+use hind_model::time::{Instant, Now};
+
+use super::demand::{Demand, Wanted};
+use super::link::{LinkState, Next};
+use crate::address::divert::Diverts;
+use crate::context::Context;
+use crate::context::site_watch::Subject;
+use crate::notice::Notice;
+use crate::notice::site::SiteEvent;
+use crate::turn::Turn;
+use crate::work::BINDING;
+
+/// The most links of one connection, and the most resources that its other site may wait for.
+const LINKS_MAX: usize = 10_000;
+
+/// One connection to another site.
+///
+/// *Invariants*: the `demand` of a link is the number of its occurrences in `wanted_by`; `timers` has the `due` of each link.
+#[derive(Debug)]
+pub(crate) struct Peer {
+    connection: ConnectionId,
+    /// The other site's node id.
+    pub node: Option<Arc<str>>,
+    policies: Vec<Arc<Policy>>,
+    links: OrderedMap<LinkId, (Wanted, LinkState)>,
+    ids: OrderedMap<Wanted, LinkId>,
+    wanted_by: OrderedMap<Subject, Vec<LinkId>>,
+    timers: OrderedSet<(Instant, LinkId)>,
+    /// What the other site has asked for in vain.
+    missing: OrderedSet<Resource>,
+    /// The last subject that the policies were applied to, while others are still to come.
+    scanned: Option<Subject>,
+    count: u64,
+    is_limit_logged: bool,
+}
+
+impl Peer {
+    pub(super) fn new(connection: ConnectionId) -> Self {
+        Self {
+            connection,
+            node: None,
+            policies: Vec::new(),
+            links: OrderedMap::new(),
+            ids: OrderedMap::new(),
+            wanted_by: OrderedMap::new(),
+            timers: OrderedSet::new(),
+            missing: OrderedSet::new(),
+            scanned: None,
+            count: 0,
+            is_limit_logged: false,
+        }
+    }
+
+    pub(super) fn adopt(&mut self, policy: Arc<Policy>) {
+        self.policies.push(policy);
+        self.rescan();
+    }
+
+    /// Applies the policies to all addresses and queues again.
+    pub(super) fn rescan(&mut self) {
+        if !self.policies.is_empty() {
+            self.scanned = Some(Subject::Address(AddressId(0)));
+        }
+    }
+
+    pub(super) fn deadline(&self, now: Now) -> Option<Instant> {
+        match self.scanned {
+            Some(_) => Some(now.monotonic),
+            None => self.timers.first().map(|(at, _)| *at),
+        }
+    }
+
+    pub(super) fn scan(&mut self, cx: &mut Context, diverts: &Diverts, turn: &mut Turn<'_>) {
+        while let Some(last) = self.scanned.filter(|_| !cx.is_exhausted()) {
+            let (addresses, queues) = (&cx.state.addresses, &cx.state.queues);
+            let queue_after = |id| queues.next_after(id).map(|it| Subject::Queue(it.id()));
+            self.scanned = match last {
+                Subject::Address(id) => match addresses.next_after(id) {
+                    Some(next) => Some(Subject::Address(next.record.id)),
+                    None => queue_after(QueueId(0)),
+                },
+                Subject::Queue(id) => queue_after(id),
+            };
+            if let Some(next) = self.scanned {
+                self.review(cx, diverts, next, turn);
+            }
+        }
+    }
+
+    /// Makes the links of one address or queue those that the policies want now.
+    pub(super) fn review(
+        &mut self,
+        cx: &mut Context,
+        diverts: &Diverts,
+        subject: Subject,
+        turn: &mut Turn<'_>,
+    ) {
+        self.announce(cx, subject, turn);
+        let (mut wanted, mut examined) = (Vec::new(), 1);
+        for (index, policy) in self.policies.iter().enumerate() {
+            let demand = Demand {
+                cx,
+                diverts,
+                connection: self.connection,
+                node: self.node.as_deref(),
+                index,
+                policy,
+            };
+            examined += demand.collect(subject, &mut wanted);
+        }
+        cx.spend(examined as u64);
+        let wanted = OrderedSet::from_iter(wanted);
+        let now = turn.now.monotonic;
+        let mut ids = Vec::new();
+        for wanted in wanted.iter() {
+            ids.extend(self.link_for(cx, wanted, turn));
+        }
+        for id in &ids {
+            self.change(cx, *id, |it| it.demanded(now), turn);
+        }
+        let before = match ids.is_empty() {
+            true => self.wanted_by.remove(&subject),
+            false => self.wanted_by.insert(subject, ids),
+        };
+        for id in before.into_iter().flatten() {
+            let exists = (self.links.get(&id)).is_some_and(|(it, _)| exists(cx, &it.local));
+            self.change(cx, id, |it| it.released(exists, now), turn);
+        }
+    }
+
+    /// Finds the link, or begins to attach it. `None`: the connection has too many.
+    fn link_for(
+        &mut self,
+        cx: &mut Context,
+        wanted: &Wanted,
+        turn: &mut Turn<'_>,
+    ) -> Option<LinkId> {
+        if let Some(id) = self.ids.get(wanted) {
+            return Some(*id);
+        }
+        let policy = Arc::clone(&self.policies[wanted.policy]);
+        if self.links.len() >= LINKS_MAX {
+            if !std::mem::replace(&mut self.is_limit_logged, true) {
+                let event = SiteEvent::TooManyLinks(policy, LINKS_MAX);
+                turn.notices.push(Notice::Site(Box::new(event)));
+            }
+            return None;
+        }
+        cx.spend(BINDING);
+        self.count += 1;
+        let id = LinkId(self.count);
+        let link = Link {
+            id,
+            policy,
+            local: wanted.local.clone(),
+            routing: wanted.routing,
+            selector: Arc::clone(&wanted.selector),
+            priority: wanted.priority,
+        };
+        self.ids.insert(wanted.clone(), id);
+        self.links
+            .insert(id, (wanted.clone(), LinkState::new(link)));
+        self.change(cx, id, LinkState::attach, turn);
+        Some(id)
+    }
+
+    /// Tells the other site of a resource that it has missed.
+    fn announce(&mut self, cx: &mut Context, subject: Subject, turn: &mut Turn<'_>) {
+        if self.missing.is_empty() {
+            return;
+        }
+        let resource = match subject {
+            Subject::Address(id) => cx.state.addresses.get(id).map(|it| Resource {
+                address: Arc::clone(&it.record.name),
+                queue: None,
+            }),
+            Subject::Queue(id) => cx.state.queues.get(id).map(|it| Resource {
+                address: Arc::clone(it.address_name()),
+                queue: Some(Arc::clone(it.name())),
+            }),
+        };
+        if let Some(resource) = resource.filter(|it| self.missing.remove(it)) {
+            self.order(cx, SiteOrder::Added(resource), turn);
+        }
+    }
+
+    pub(super) fn expire(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        while let Some(&(at, id)) = self.timers.first()
+            && at <= now
+            && !cx.is_exhausted()
+        {
+            cx.spend(BINDING);
+            let is_empty = (self.links.get(&id)).is_none_or(|(it, _)| is_empty(cx, &it.local));
+            self.change(cx, id, |it| it.expire(is_empty, now), turn);
+        }
+    }
+
+    pub(super) fn command(&mut self, cx: &mut Context, command: SiteCommand, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        match command {
+            SiteCommand::Attached(id) => self.change(cx, id, LinkState::attached, turn),
+            SiteCommand::Failed(id, reason) => {
+                self.log(id, &reason, SiteEvent::LinkFailed, turn);
+                self.change(cx, id, |it| it.failed(reason, now), turn);
+            }
+            SiteCommand::Closed(id) => self.change(cx, id, LinkState::closed, turn),
+            SiteCommand::Moved(id) => {
+                if let Some((_, state)) = self.links.get_mut(&id) {
+                    state.moved();
+                }
+            }
+            SiteCommand::Refused(id, reason) => {
+                self.log(id, &reason, SiteEvent::MessageRefused, turn);
+                if let Some((_, state)) = self.links.get_mut(&id) {
+                    state.error = Some(reason);
+                }
+            }
+            SiteCommand::Starved(id) => self.change(cx, id, |it| it.starved(now), turn),
+            SiteCommand::Adopt(policy, node) => {
+                self.node = Some(node);
+                self.adopt(policy);
+            }
+            SiteCommand::Missing(resource) if exists(cx, &resource) => {
+                self.order(cx, SiteOrder::Added(*resource), turn);
+            }
+            SiteCommand::Missing(resource) => {
+                if self.missing.len() < LINKS_MAX {
+                    self.missing.insert(*resource);
+                }
+            }
+            SiteCommand::Added(resource) => self.retry(cx, &resource, turn),
+        }
+    }
+
+    fn retry(&mut self, cx: &mut Context, added: &Resource, turn: &mut Turn<'_>) {
+        cx.spend(self.links.len() as u64 / 16);
+        let is_meant = |local: &Resource| {
+            local.address == added.address && (added.queue.is_none() || local.queue == added.queue)
+        };
+        let links = self.links.iter().filter(|(_, (it, _))| is_meant(&it.local));
+        for id in Vec::from_iter(links.map(|(id, _)| *id)) {
+            self.change(cx, id, LinkState::retry, turn);
+        }
+    }
+
+    /// Logs the first failure of a link that is wanted, and no other until it has recovered.
+    fn log(
+        &self,
+        id: LinkId,
+        reason: &str,
+        event: fn(Arc<Link>, String) -> SiteEvent,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some((_, state)) = self.links.get(&id)
+            && state.demand > 0
+            && state.error.is_none()
+        {
+            let event = event(Arc::clone(&state.link), reason.to_owned());
+            turn.notices.push(Notice::Site(Box::new(event)));
+        }
+    }
+
+    /// The only way in which a link's stage and deadline change.
+    fn change(
+        &mut self,
+        cx: &mut Context,
+        id: LinkId,
+        change: impl FnOnce(&mut LinkState) -> Next,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some((wanted, state)) = self.links.get_mut(&id) else {
+            return;
+        };
+        if let Some(at) = state.due {
+            self.timers.remove(&(at, id));
+        }
+        let next = change(state);
+        if let Next::Forget = next {
+            self.ids.remove(wanted);
+            self.links.remove(&id);
+            return;
+        }
+        if let Some(at) = state.due {
+            self.timers.insert((at, id));
+        }
+        if let Next::Order(order) = next {
+            self.order(cx, order, turn);
+        }
+    }
+
+    fn order(&self, cx: &mut Context, order: SiteOrder, turn: &mut Turn<'_>) {
+        let event = Event::Outgoing(Box::new(Order::Site(order)));
+        cx.send_event(self.connection, event, turn);
+    }
+}
+
+fn exists(cx: &Context, resource: &Resource) -> bool {
+    match &resource.queue {
+        Some(name) => {
+            (cx.state.queues.named(name)).is_some_and(|it| *it.address_name() == resource.address)
+        }
+        None => cx.state.addresses.named(&resource.address).is_some(),
+    }
+}
+
+/// Whether no message of the resource's queue waits for a consumer.
+fn is_empty(cx: &Context, resource: &Resource) -> bool {
+    let queue = resource.queue.as_ref();
+    let queue = queue.and_then(|name| cx.state.queues.named(name));
+    queue.is_none_or(|it| it.ready_len() == 0 && cx.state.message_count(it.id()) <= it.len() as u64)
+}

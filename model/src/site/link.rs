@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+//! One link to another site, and what the engine and the machine of its connection tell each other about it.
+
+use std::sync::Arc;
+
+use super::Policy;
+use crate::address::routing_type::RoutingType;
+
+/// The key of the session metadata that marks the consumers of a federation.
+pub const FEDERATION_NAME: &str = "federation-name";
+
+/// Identifies a link for as long as the engine wants it, also across its retries.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct LinkId(pub u64);
+
+/// An address, or a queue of it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub struct Resource {
+    pub address: Arc<str>,
+    pub queue: Option<Arc<str>>,
+}
+
+/// A consumer on one site and a producer on the other. The machine derives the names on the wire from it.
+///
+/// *Invariant*: a message is acknowledged at its source only after its target has stored it, unless the policy presettles.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Link {
+    pub id: LinkId,
+    pub policy: Arc<Policy>,
+    /// The local end.
+    pub local: Resource,
+    pub routing: RoutingType,
+    /// The consumer's selector, without the condition for `max-hops`; empty if it has none.
+    pub selector: Arc<str>,
+    /// The consumer's priority, if the link states one.
+    pub priority: Option<i32>,
+}
+
+/// What the engine asks of the machine. Each `Attach` ends with one `Failed` or `Closed`, unless the connection ends first.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum SiteOrder {
+    /// Attach the link, within the policy's `attach_timeout`.
+    Attach(Arc<Link>),
+    /// The link has no demand (`true`): take no more messages from the other site. `false`: continue.
+    Pause(LinkId, bool),
+    /// Take one batch of messages, in answer to [`SiteCommand::Starved`].
+    Pull(LinkId),
+    /// Complete the messages in flight, and close the link. The other site deletes the queue that it keeps for the link.
+    Close(LinkId),
+    /// The resource of a [`SiteCommand::Missing`] exists now: tell the other site.
+    Added(Resource),
+}
+
+/// What the machine reports to the engine.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum SiteCommand {
+    /// Both ends of the link are attached.
+    Attached(LinkId),
+    /// The link was refused or has ended, for this reason. The engine attaches it again after a pause.
+    Failed(LinkId, Box<str>),
+    /// The link has ended on a [`SiteOrder::Close`].
+    Closed(LinkId),
+    /// The link's target has stored one message.
+    Moved(LinkId),
+    /// The link's target has refused a message, for this reason. The message stays at its source, and is tried again.
+    Refused(LinkId, Box<str>),
+    /// A link that pulls batches has no credit left.
+    Starved(LinkId),
+    /// The other site, whose node id this is, asks this broker to carry out a policy on their connection.
+    Adopt(Arc<Policy>, Arc<str>),
+    /// The other site has asked for a link to a resource that does not exist here.
+    Missing(Box<Resource>),
+    /// A resource exists now at the other site: its failed links are attached again at once.
+    Added(Box<Resource>),
+}

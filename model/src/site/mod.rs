@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Links between sites: AMQP bridges, federation and mirrors (manual, chapters Broker Connections and Federation).
+//!
+//! A [`BrokerConnection`] has [`Policy`]s. From those and the local demand, the engine decides which [`Link`]s must exist, and
+//! sends [`SiteOrder`]s to the machine of the connection. The machine attaches the links in its protocol, moves the messages with
+//! the usual commands, and reports by [`SiteCommand`]s.
+
+mod connection;
+mod link;
+mod policy;
+mod tuning;
+
+pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
+pub use link::{FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder};
+pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
+pub use tuning::Tuning;
