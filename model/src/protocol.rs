@@ -8,6 +8,7 @@ mod encodings;
 mod holdback;
 pub mod options;
 mod text;
+mod tunnelling;
 mod upload;
 
 use std::collections::VecDeque;
@@ -31,6 +32,8 @@ pub use encodings::Encodings;
 #[doc(hidden)]
 pub use holdback::{Holdback, HoldsBack};
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
+#[doc(hidden)]
+pub use tunnelling::{TunnelReader, TunnelWriter, Tunnelled, Tunnelling, Untunnelled};
 pub use upload::UploadWindow;
 
 #[doc(hidden)]

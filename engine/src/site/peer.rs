@@ -240,6 +240,8 @@ impl Peer {
                 }
             }
             SiteCommand::Added(resource) => self.retry(cx, &resource, turn),
+            // The engine passes it to the bridges.
+            SiteCommand::Downstream(_) => {}
         }
     }
 

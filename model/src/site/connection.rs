@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::Policy;
+use super::{CoreStream, Policy};
 use crate::address::name::WildcardSyntax;
 use crate::ha::cluster::Peers;
 use crate::outgoing::{Retry, Timeouts};
@@ -14,6 +14,8 @@ use crate::security::user::Credentials;
 pub struct SiteSettings {
     /// Their names are unique.
     pub connections: Vec<Arc<BrokerConnection>>,
+    /// `downstream-authorization`: the roles whose users may make this broker the downstream of a Core federation.
+    pub downstream_roles: Vec<String>,
 }
 
 /// An `<amqp-connection>`, or an upstream or downstream of a Core federation.
@@ -44,6 +46,8 @@ pub struct BrokerConnection {
 pub enum Wire {
     /// AMQP 1.0. The connector's parameters are those of an AMQP acceptor, and those for TLS.
     Amqp,
+    /// Core, for a Core federation.
+    Core(Arc<CoreStream>),
 }
 
 /// A `<federation>` of an AMQP connection. Its local policies are among [`BrokerConnection::policies`].

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::Policy;
+use super::{BrokerConnection, Policy};
 use crate::address::routing_type::RoutingType;
 
 /// The key of the session metadata that marks the consumers of a federation.
@@ -72,4 +72,7 @@ pub enum SiteCommand {
     Missing(Box<Resource>),
     /// A resource exists now at the other site: its failed links are attached again at once.
     Added(Box<Resource>),
+    /// The client of an accepted Core connection asks this broker to connect back to it as a downstream, for as long as the
+    /// connection lasts. The engine closes the connection if it refuses.
+    Downstream(Arc<BrokerConnection>),
 }

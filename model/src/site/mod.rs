@@ -8,9 +8,11 @@
 mod connection;
 mod link;
 mod policy;
+mod stream;
 mod tuning;
 
 pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
 pub use link::{FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder};
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
+pub use stream::{CoreStream, Downstream};
 pub use tuning::Tuning;
