@@ -462,11 +462,9 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
                 ..options.clone()
             })
         });
-        Box::new(hind_amqp::Connection::new(
-            Arc::clone(options),
-            Arc::clone(&opening.node_id),
-            opening.seed,
-        ))
+        let node_id = Arc::clone(&opening.node_id);
+        let connection = hind_amqp::Connection::new(Arc::clone(options), node_id, opening.seed);
+        Box::new(connection.with_tunnelling(hind_core::tunnelling()))
     }))
 }
 

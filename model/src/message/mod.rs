@@ -175,6 +175,7 @@ impl selector::Fields for Message {
             "AMQUserID" => self.user_id.as_deref().map(selector::Value::Text),
             "AMQGroupID" => self.property(properties::GROUP_ID),
             "AMQGroupSequence" => self.property(properties::GROUP_SEQUENCE),
+            properties::HOPS if let Some(hops) = self.hops() => integer(hops.into()),
             properties::AMQP_CONTENT_TYPE if self.original.is_some() => {
                 self.property(properties::CONTENT_TYPE)
             }
@@ -187,6 +188,7 @@ impl selector::Fields for Message {
 
     fn is_opaque(&self, name: &str) -> bool {
         matches!(self.carries(name), Some(Value::Bytes(_) | Value::Char(_)))
+            && name != properties::HOPS
     }
 
     fn text_body(&self) -> Option<&[u8]> {
@@ -196,6 +198,15 @@ impl selector::Fields for Message {
 }
 
 impl Message {
+    /// How often a Core federation of addresses has passed it on; `None`: never.
+    #[doc(hidden)]
+    pub fn hops(&self) -> Option<u32> {
+        match self.properties.get(properties::HOPS)? {
+            Value::Bytes(bytes) => bytes.try_into().ok().map(u32::from_be_bytes),
+            _ => None,
+        }
+    }
+
     /// All properties by name: those of its publishing first, then those it carries, then what of them has other names for
     /// clients that do not speak MQTT or AMQP. Its user may have given one name twice.
     pub fn all_properties<'a>(&'a self) -> impl Iterator<Item = (&'a str, Value<'a>)> {

@@ -94,6 +94,9 @@ pub const FOUND_OUT: [(&str, &str); 6] = [
 pub const NATIVE_MESSAGE_ID: &str = "NATIVE_MESSAGE_ID";
 /// The `JMSMessageID` of a message from OpenWire. A reply repeats it as its correlation id.
 pub const OPENWIRE_MESSAGE_ID: &str = "__HDR_MESSAGE_ID";
+/// The hop count of Core federation. As in Artemis it is four bytes, which selectors see as a number.
+#[doc(hidden)]
+pub const HOPS: &str = "_AMQ_Hops";
 /// The reply address of JMS and STOMP.
 pub const REPLY_TO: &str = "JMSReplyTo";
 /// `content-type` of AMQP, as clients of JMS and STOMP know it from Artemis.

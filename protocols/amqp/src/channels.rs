@@ -32,6 +32,8 @@ pub(crate) struct Channels {
     options: Arc<Options>,
     identity: Identity,
     pub remote_open: RemoteOpen,
+    /// Set if links may agree on Core tunnelling.
+    pub tunnel: crate::tunnel::Tunnel,
     /// The highest channel number that the client accepts.
     channel_max: u16,
     transactions: Transactions,
@@ -72,6 +74,7 @@ impl Channels {
             options,
             identity,
             remote_open,
+            tunnel: None,
             channel_max: channel_max.unwrap_or(u16::MAX),
             transactions: Transactions::default(),
             ids: IdGenerator::new(seed),
@@ -102,6 +105,7 @@ impl Channels {
             ids: &mut self.ids,
             drain_deadline: &mut self.drain_deadline,
             partial_budget: &self.partial_budget,
+            tunnel: self.tunnel,
             out,
         };
         let done = act(session, &mut cx);
@@ -241,6 +245,7 @@ impl Channels {
             ids: &mut self.ids,
             drain_deadline: &mut self.drain_deadline,
             partial_budget: &self.partial_budget,
+            tunnel: self.tunnel,
             out,
         };
         let session = Session::begin(channel, remote, begin, identity, &mut cx);

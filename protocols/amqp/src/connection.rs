@@ -45,6 +45,7 @@ pub struct Connection {
     /// The broker's container id, which stays the same after a failover.
     pub(crate) node_id: Arc<str>,
     pub(crate) seed: u64,
+    pub(crate) tunnel: crate::tunnel::Tunnel,
     pub(crate) state: State,
     /// Which broker is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
@@ -90,6 +91,7 @@ impl Connection {
             options,
             node_id,
             seed,
+            tunnel: None,
             state: State::AwaitingHeader,
             topology: None,
             other_brokers: None,
@@ -97,6 +99,14 @@ impl Connection {
             has_opened: false,
             unread: 0,
         }
+    }
+
+    /// Lets other brokers exchange messages in their Core encoding.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_tunnelling(mut self, tunnelling: &'static dyn protocol::Tunnelling) -> Self {
+        self.tunnel = Some(tunnelling);
+        self
     }
 
     pub(crate) fn is_passive(&self) -> bool {

@@ -17,6 +17,7 @@ use crate::options::Options;
 use crate::partial::budget::PartialBudget;
 use crate::ticket::Request;
 use crate::transaction::Transactions;
+use crate::tunnel::Tunnel;
 
 /// The time, options and output buffers of one call of the state machine.
 pub(crate) struct Context<'a> {
@@ -30,6 +31,8 @@ pub(crate) struct Context<'a> {
     pub drain_deadline: &'a mut Option<Instant>,
     /// The memory that incomplete messages hold.
     pub partial_budget: &'a PartialBudget,
+    /// What a link gets that agrees on Core tunnelling.
+    pub tunnel: Tunnel,
     pub out: &'a mut Outbound,
 }
 

@@ -224,7 +224,9 @@ impl Connection {
         out.commands
             .push(Command::Session(CONNECTION_SESSION, metadata));
         let options = Arc::clone(&self.options);
-        let channels = Channels::new(options, identity, remote_open, open.channel_max, self.seed);
+        let mut channels =
+            Channels::new(options, identity, remote_open, open.channel_max, self.seed);
+        channels.tunnel = self.tunnel;
         self.state = State::AwaitingContainer(Box::new(channels));
         Ok(())
     }

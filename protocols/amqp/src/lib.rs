@@ -39,6 +39,7 @@ mod session;
 mod subscription;
 mod ticket;
 mod transaction;
+mod tunnel;
 mod upload;
 
 pub use connection::Connection;

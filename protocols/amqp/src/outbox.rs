@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Sends a session's transfers, within the client's incoming window and `max-frame-size` [AMQP 2.5.6, 2.6.14].
 
+mod tunnelled;
+
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -13,6 +15,7 @@ use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received
 use crate::context::Context;
 use crate::disposition::decide;
 use crate::{body, delivery, transaction};
+use tunnelled::Leaving;
 
 /// The most bytes that a transfer frame needs besides its payload.
 const HEAD_MAX: usize = 96;
@@ -58,6 +61,8 @@ pub(crate) struct TransferFields {
     pub is_resumed: bool,
     /// The body streams through a conversion.
     pub is_converted: bool,
+    /// Its `message-format`.
+    pub format: u32,
 }
 
 /// A message that is sent in several transfers, or waits for the window.
@@ -80,6 +85,8 @@ struct Sending {
     boundaries: VecDeque<(u64, Bytes)>,
     /// The bytes after the body.
     tail: Option<Bytes>,
+    /// Set instead of `download` for a tunnelled large message.
+    tunnelled: Option<Leaving>,
 }
 
 /// The result of [`Outbox::send`], with the `delivery-id`.
@@ -158,18 +165,7 @@ impl Outbox {
         {
             return Sent::Whole(number);
         }
-        let mut sending = Sending {
-            fields,
-            number,
-            has_begun: false,
-            is_measuring: fields.is_converted,
-            is_aborted: false,
-            ready: VecDeque::new(),
-            download: None,
-            windows: VecDeque::new(),
-            boundaries: VecDeque::new(),
-            tail: None,
-        };
+        let mut sending = Sending::new(fields, number);
         if fields.is_converted {
             let id = DownloadId(cx.ids.next_body_id(self.channel));
             let transcoder = body::transcoder(&delivery.message);
@@ -235,6 +231,10 @@ impl Outbox {
         cx: &mut Context<'_>,
     ) -> Option<(u32, u64)> {
         let sending = self.current.as_mut()?;
+        if let Some(leaving) = sending.tunnelled.as_mut().filter(|it| it.writer.is(id)) {
+            leaving.writer.window(window);
+            return None;
+        }
         let download = sending.download.as_mut().filter(|it| it.is(id))?;
         let part = download.convert(window, &mut cx.out.commands)?;
         sending.windows.push_back(part);
@@ -249,7 +249,9 @@ impl Outbox {
     /// Aborts the delivery whose body cannot be read, as soon as the window allows. Returns its `delivery-id`.
     pub fn fail(&mut self, id: DownloadId) -> Option<u32> {
         let sending = self.current.as_mut()?;
-        sending.download.take_if(|download| download.is(id))?;
+        if sending.tunnelled.take_if(|it| it.writer.is(id)).is_none() {
+            sending.download.take_if(|download| download.is(id))?;
+        }
         sending.is_aborted = true;
         Some(sending.number)
     }
@@ -259,9 +261,7 @@ impl Outbox {
     pub fn abort(&mut self, transaction: TransactionId, cx: &mut Context<'_>) -> Option<u32> {
         let sending = self.current.as_mut();
         let sending = sending.filter(|it| it.fields.transaction == Some(transaction))?;
-        if let Some(download) = sending.download.take() {
-            cx.submit(download.close());
-        }
+        sending.close(cx);
         sending.is_aborted = true;
         Some(sending.number)
     }
@@ -283,9 +283,8 @@ impl Outbox {
 
     /// Stops the current download, because the session has ended.
     pub fn close(&mut self, cx: &mut Context<'_>) {
-        let current = self.current.take();
-        if let Some(download) = current.and_then(|sending| sending.download) {
-            cx.submit(download.close());
+        if let Some(mut sending) = self.current.take() {
+            sending.close(cx);
         }
     }
 
@@ -295,20 +294,41 @@ impl Outbox {
             Queued::Message(delivery) => !is_of(delivery),
             Queued::Stopped(link) => *link != handle,
         });
-        let Some(sending) = self.current.take_if(|it| it.fields.handle == handle) else {
+        let Some(mut sending) = self.current.take_if(|it| it.fields.handle == handle) else {
             return;
         };
         if !sending.has_begun {
             // The client has not seen this `delivery-id`, and accepts no gap.
             self.next_delivery = sending.number;
         }
-        if let Some(download) = &sending.download {
-            cx.submit(download.close());
-        }
+        sending.close(cx);
     }
 }
 
 impl Sending {
+    fn new(fields: TransferFields, number: u32) -> Self {
+        Self {
+            fields,
+            number,
+            has_begun: false,
+            is_measuring: fields.is_converted,
+            is_aborted: false,
+            ready: VecDeque::new(),
+            download: None,
+            windows: VecDeque::new(),
+            boundaries: VecDeque::new(),
+            tail: None,
+            tunnelled: None,
+        }
+    }
+
+    /// Stops reading the body.
+    fn close(&mut self, cx: &mut Context<'_>) {
+        let tunnelled = self.tunnelled.take().and_then(|it| it.writer.close());
+        let download = self.download.take().map(|it| it.close());
+        cx.out.commands.extend(download.or(tunnelled));
+    }
+
     /// Encodes all of the message but a body that streams.
     fn prepare(&mut self, delivery: &Delivery, cx: &Context<'_>) {
         let mut head = BytesMut::new();
@@ -371,7 +391,9 @@ impl Sending {
     /// one that it has sent settled.
     fn end(self, cx: &mut Context<'_>) {
         let is_due = self.fields.is_settled && self.fields.transaction.is_none();
-        if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due)
+        let streamed = self.download.map(|it| it.delivery);
+        let streamed = streamed.or_else(|| self.tunnelled?.streamed);
+        if let Some(delivery) = streamed.filter(|_| is_due)
             && delivery.delivery != DeliveryId(0)
         {
             let accept = decide(delivery.delivery, Outcome::Accepted, None);
@@ -381,12 +403,18 @@ impl Sending {
 
     /// Whether the whole body has been read and moved to `ready`.
     fn is_read(&self) -> bool {
+        if let Some(leaving) = &self.tunnelled {
+            return leaving.is_over;
+        }
         let is_over = |download: &Download| download.is_over();
         self.windows.is_empty() && self.tail.is_none() && self.download.as_ref().is_none_or(is_over)
     }
 
     /// Moves the next window to `ready` when that is empty, so that the body is read no faster than it is sent.
     fn refill(&mut self, cx: &mut Context<'_>) {
+        if let Some(leaving) = &mut self.tunnelled {
+            return leaving.refill(&mut self.ready, cx);
+        }
         let Some(download) = &mut self.download else {
             return;
         };
@@ -438,7 +466,7 @@ impl TransferFields {
             handle: self.handle,
             delivery_id: number,
             delivery_tag: number.map(|_| tag),
-            message_format: number.map(|_| 0),
+            message_format: number.map(|_| self.format),
             settled: self.is_settled,
             state,
             resume: self.is_resumed,
@@ -479,9 +507,13 @@ fn transfer(fields: TransferFields, number: u32, is_first: bool, more: bool, out
     out.put_slice(&[0, 0x53, 0x14, 0xc0]);
     if is_first {
         let tag = [0xa0, 4, e, f, g, h];
-        out.put_slice(&[20, 6, NUMBER, a, b, c, d, NUMBER, e, f, g, h]);
+        let size = if fields.format == 0 { 20 } else { 24 };
+        out.put_slice(&[size, 6, NUMBER, a, b, c, d, NUMBER, e, f, g, h]);
         out.put_slice(&tag);
-        out.put_u8(0x43);
+        match fields.format.to_be_bytes() {
+            [0, 0, 0, 0] => out.put_u8(0x43),
+            [i, j, k, l] => out.put_slice(&[NUMBER, i, j, k, l]),
+        }
     } else {
         out.put_slice(&[11, 6, NUMBER, a, b, c, d, NULL, NULL, NULL]);
     }

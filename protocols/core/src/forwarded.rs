@@ -14,6 +14,7 @@ mod embedded;
 mod envelope;
 mod parts;
 pub mod persisted;
+pub(crate) mod tunnelled;
 
 use std::borrow::Cow;
 use std::sync::Arc;

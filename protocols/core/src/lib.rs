@@ -60,5 +60,7 @@ pub use compat::root::*;
 
 pub use channel::{Channel, OutOfStep, SentFrame, is_confirmable};
 pub use connection::Connection;
+#[doc(hidden)]
+pub use forwarded::tunnelled::tunnelling;
 pub use options::Options;
 pub use ttl::{ConnectionTtl, DEFAULT_TTL};

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hind_model::command::{Command, Send, SessionCommand};
 use hind_model::id::{SessionId, TransactionId};
+use hind_model::protocol::Tunnelling;
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
 
@@ -18,6 +19,7 @@ use crate::link::attach::Endpoint;
 use crate::options::Options;
 use crate::partial::Partial;
 use crate::ticket::Request;
+use crate::tunnel::{self, Tunnel};
 
 /// The bytes that a link's credit may stand for. A link with large messages gets less credit.
 const CREDIT_BYTES: u64 = 16 * 1024 * 1024;
@@ -41,6 +43,10 @@ pub(crate) struct Receiver {
     pub relayed: Option<DeliveryTag>,
     /// Set if the target is retained after a detach, so that the link can be resumed.
     pub retained: Option<RetainedTags>,
+    /// Set if messages may arrive in their Core encoding.
+    pub tunnel: Tunnel,
+    /// The `message-format` of the latest delivery.
+    pub format: u32,
     /// The link's `delivery-count`.
     count: u32,
     credit: u32,
@@ -81,6 +87,8 @@ impl Receiver {
             partial: None,
             relayed: None,
             retained: None,
+            tunnel: None,
+            format: 0,
             count,
             credit: 0,
             unanswered: 0,
@@ -118,11 +126,18 @@ impl Receiver {
             ));
         };
         self.credit = credit;
+        self.format = transfer.message_format.unwrap_or(0);
         self.count = self.count.wrapping_add(1);
         if matches!(self.target, Target::Anonymous) {
             self.relayed = transfer.delivery_tag.and_then(DeliveryTag::new);
         }
         Ok(())
+    }
+
+    /// The decoder and the format of the latest delivery, if that is tunnelled.
+    pub fn tunnelled(&self) -> Option<(&'static dyn Tunnelling, u32)> {
+        let is_core = matches!(self.format, tunnel::WHOLE | tunnel::LARGE);
+        Some((self.tunnel.filter(|_| is_core)?, self.format))
     }
 
     /// Whether a pre-settled message that cannot be routed detaches this link [ANONTERM 2.2.2]. In a transaction the

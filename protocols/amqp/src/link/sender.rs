@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::fault::{Fault, Scope};
 use crate::ticket::{OutcomeKind, Request};
 use crate::transaction;
+use crate::tunnel::Tunnel;
 
 /// An attached link on which the client receives.
 #[derive(Debug)]
@@ -30,6 +31,8 @@ pub(crate) struct Sender {
     pub acquires: Option<TransactionId>,
     /// Set if the source is retained after a detach: its delivery tags, and the last delivery sent before this link.
     pub retained: Option<(Tags, DeliveryId)>,
+    /// Set if messages that did not arrive over AMQP are sent in their Core encoding.
+    pub tunnel: Tunnel,
     /// The link's `delivery-count`: messages sent plus credit drained.
     count: u32,
     /// The remaining credit. It is negative if the client has revoked credit that was already used.
@@ -83,6 +86,7 @@ impl Sender {
             message_size_max: None,
             acquires: None,
             retained: None,
+            tunnel: None,
             count: 0,
             left: 0,
             stop: Stop::No,

@@ -17,8 +17,8 @@ use crate::link::receiver::check_part;
 use crate::partial::{Content, Partial};
 use crate::payload::Payload;
 use crate::ticket::Request;
-use crate::transaction;
 use crate::upload::Upload;
+use crate::{transaction, tunnel};
 
 impl Session {
     pub(super) fn transfer(
@@ -55,7 +55,7 @@ impl Session {
         if !transfer.resume {
             receiver.begin(transfer, handle)?;
         }
-        let relayed = receiver.relayed;
+        let (relayed, is_tunnelled) = (receiver.relayed, receiver.tunnelled().is_some());
         let number = transfer.delivery_id.unwrap_or(0);
         if !self.incoming.may_follow(number) {
             let detail =
@@ -76,7 +76,7 @@ impl Session {
         if transfer.aborted || is_void {
             return self.renew_credit(handle, cx);
         }
-        let transaction = match transaction_of(transfer, handle, cx) {
+        let transaction = match transaction_of(transfer, is_tunnelled, handle, cx) {
             Ok(transaction) => transaction,
             Err(fault) if transfer.settled => return Err(fault.with_tag(relayed)),
             Err(fault) => {
@@ -216,7 +216,11 @@ impl Session {
             return Ok(());
         };
         receiver.arrived(payload.len() as u64, !is_settled);
-        match convert::message(payload, &receiver.target, cx.options, cx.now) {
+        let converted = match receiver.tunnelled() {
+            Some(core) => tunnel::message(core, payload, &receiver.target, &mut cx.out.scratch),
+            None => convert::message(payload, &receiver.target, cx.options, cx.now),
+        };
+        match converted {
             Ok((message, routing)) => {
                 let send = Send {
                     message,
@@ -296,6 +300,7 @@ impl Session {
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
         };
+        let tunnelled = receiver.tunnelled();
         let (target, partial) = (&receiver.target, &mut receiver.partial);
         let Some(partial) = partial else {
             return Ok(());
@@ -308,7 +313,7 @@ impl Session {
         }
         let request = Request::Transfer(channel, partial.number);
         let upload = UploadId(cx.ids.next_body_id(channel));
-        match Upload::begin(received, target, upload, session, request, cx) {
+        match Upload::begin(received, (target, tunnelled), upload, session, request, cx) {
             Ok(None) => Ok(()),
             Ok(Some(begun)) => {
                 partial.share.hold(begun.held(), usize::MAX);
@@ -476,10 +481,11 @@ fn too_long(handle: u32) -> Fault {
 /// Checks the message format, and returns the transaction in which the message is posted.
 fn transaction_of(
     transfer: &Transfer<'_>,
+    is_tunnelled: bool,
     handle: u32,
     cx: &Context<'_>,
 ) -> Result<Option<TransactionId>, Fault> {
-    if transfer.message_format.is_some_and(|format| format != 0) {
+    if !is_tunnelled && transfer.message_format.is_some_and(|format| format != 0) {
         let detail = "the message-format of a transfer is not supported; only 0 is";
         let scope = Scope::Link(handle);
         return Err(Fault::refused(scope, condition::NOT_IMPLEMENTED, detail));

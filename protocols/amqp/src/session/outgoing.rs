@@ -35,9 +35,15 @@ impl Session {
             return;
         };
         // The length of a converted message is checked when it has been measured.
-        let is_converted = body::needs_conversion(&delivery.message);
+        let tunnel = sender
+            .tunnel
+            .filter(|_| delivery.message.original.is_none());
+        let is_converted = tunnel.is_none() && body::needs_conversion(&delivery.message);
         if let Some(max) = sender.message_size_max.filter(|_| !is_converted)
-            && let length = delivery::length(&delivery, cx.now)
+            && let length = match tunnel {
+                Some(_) => delivery.message.whole_size(),
+                None => delivery::length(&delivery, cx.now),
+            }
             && length > max
         {
             return self.refuse_length(handle, length, max, cx);
@@ -66,8 +72,12 @@ impl Session {
             tag: retained.map(|(tags, _)| tags.of(delivery.delivery)),
             is_resumed,
             is_converted,
+            format: 0,
         };
-        let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, fields, cx);
+        let (Sent::Whole(number) | Sent::Begun(number)) = match tunnel {
+            Some(tunnel) => (self.outbox).send_tunnelled(delivery, fields, (tunnel, &[]), cx),
+            None => self.outbox.send(delivery, fields, cx),
+        };
         if !is_settled {
             self.outgoing.push(number, outgoing);
         } else if is_on_queue && (is_in_memory || transaction.is_some()) {

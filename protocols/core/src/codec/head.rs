@@ -108,6 +108,12 @@ impl Head {
         Properties::checked(&self.encoded[self.fixed_at as usize + FIXED..])
     }
 
+    /// Appends the encoding.
+    pub(crate) fn put(&self, out: &mut BytesMut) {
+        out.put_i64(self.id);
+        out.put_slice(&self.encoded);
+    }
+
     /// The encoded length, in bytes.
     pub fn encoded_len(&self) -> usize {
         ID + self.encoded.len()
@@ -156,8 +162,7 @@ impl Field for Head {
     }
 
     fn write(&self, to: &mut Writer<'_>) {
-        to.out.put_i64(self.id);
-        to.out.put_slice(&self.encoded);
+        self.put(to.out);
     }
 }
 

@@ -164,9 +164,15 @@ fn is_plain_text(message: &Message) -> bool {
 
 /// Makes a message from MQTT that Artemis has forwarded one from MQTT again.
 fn restore_publication(message: &mut Message) {
+    if message.kind == Kind::Bytes && message.properties.has_name(is_forwarding_header) {
+        make_published(message);
+    }
+}
+
+/// Replaces the properties that describe a publication over MQTT, if the message has them, with the publication itself.
+pub(super) fn make_published(message: &mut Message) {
     if let Some(published) = publication(message)
         && !published.client_id.is_empty()
-        && message.properties.has_name(is_forwarding_header)
     {
         message.published = Some(published);
         let implied = [MQTT_QOS, MQTT_RETAIN, CONNECTION_CLIENT_ID, ROUTING_TYPE];

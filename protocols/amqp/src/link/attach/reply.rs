@@ -20,6 +20,7 @@ use crate::link::resume;
 use crate::link::sender::Sender;
 use crate::link::terminus::Node;
 use crate::ticket::OutcomeKind;
+use crate::tunnel;
 
 const OUTCOMES: [&str; 4] = [
     "amqp:accepted:list",
@@ -82,7 +83,11 @@ impl Attaching {
             target.dynamic_node_properties = Some(DELETE_ON_CLOSE);
         }
         let delayed = "DELAYED_DELIVERY";
-        let offered = attach.desired_capabilities.0.contains(&delayed);
+        receiver.tunnel = tunnel::agreed(&attach.desired_capabilities, cx);
+        let mut offered = tunnel::capabilities(receiver.tunnel);
+        if attach.desired_capabilities.0.contains(&delayed) {
+            offered.0.insert(0, delayed);
+        }
         let answer = codec::Attach {
             handle: endpoint.handle,
             role: Role::Receiver,
@@ -91,7 +96,7 @@ impl Attaching {
             incomplete_unsettled: resumed.is_some_and(|it| it.is_incomplete),
             initial_delivery_count: None,
             max_message_size: None,
-            offered_capabilities: Symbols(if offered { vec![delayed] } else { vec![] }),
+            offered_capabilities: offered,
             desired_capabilities: Symbols::default(),
             properties: None,
             ..attach.clone()
@@ -110,6 +115,7 @@ impl Attaching {
         let attach = read(&self.encoded);
         let mut sender = Sender::new(endpoint.consumer());
         sender.is_settled = attach.snd_settle_mode == Some(1);
+        sender.tunnel = tunnel::agreed(&attach.offered_capabilities, cx);
         sender.message_size_max = message_size_max(&attach);
         sender.ends_with_link = match &open.subscription {
             Subscription::Named { queue, durable, .. } if *durable => Some(Arc::clone(queue)),
@@ -172,7 +178,7 @@ impl Attaching {
             initial_delivery_count: Some(0),
             max_message_size: None,
             offered_capabilities: Symbols::default(),
-            desired_capabilities: Symbols::default(),
+            desired_capabilities: tunnel::capabilities(sender.tunnel),
             properties: None,
             ..attach.clone()
         };
