@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedMap;
+use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
@@ -62,6 +63,10 @@ impl Sites {
         command: SiteCommand,
         turn: &mut Turn<'_>,
     ) {
+        if let SiteCommand::MaySend(session, address, ticket) = command {
+            let result = cx.authorize(from, session, Permission::Send, &address);
+            return cx.answer(from, Some(ticket), result, turn);
+        }
         self.peer(cx, from).command(cx, command, turn);
     }
 

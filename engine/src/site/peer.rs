@@ -20,7 +20,7 @@ use crate::notice::site::SiteEvent;
 use crate::turn::Turn;
 use crate::work::BINDING;
 
-/// The most links of one connection, and the most resources that its other site may wait for.
+/// The most links and policies of one connection, and the most resources that its other site may wait for.
 const LINKS_MAX: usize = 10_000;
 
 /// One connection to another site.
@@ -209,6 +209,7 @@ impl Peer {
     pub(super) fn command(&mut self, cx: &mut Context, command: SiteCommand, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         match command {
+            SiteCommand::MaySend(..) => {}
             SiteCommand::Attached(id) => self.change(cx, id, LinkState::attached, turn),
             SiteCommand::Failed(id, reason) => {
                 self.log(id, &reason, SiteEvent::LinkFailed, turn);
@@ -227,6 +228,7 @@ impl Peer {
                 }
             }
             SiteCommand::Starved(id) => self.change(cx, id, |it| it.starved(now), turn),
+            SiteCommand::Adopt(..) if self.policies.len() >= LINKS_MAX => {}
             SiteCommand::Adopt(policy, node) => {
                 self.node = Some(node);
                 self.adopt(policy);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::{BrokerConnection, Policy};
 use crate::address::routing_type::RoutingType;
+use crate::id::{SessionId, Ticket};
 
 /// The key of the session metadata that marks the consumers of a federation.
 pub const FEDERATION_NAME: &str = "federation-name";
@@ -54,6 +55,8 @@ pub enum SiteOrder {
 /// What the machine reports to the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SiteCommand {
+    /// Checks the session's `send` permission on an address, and creates nothing.
+    MaySend(SessionId, Arc<str>, Ticket),
     /// Both ends of the link are attached.
     Attached(LinkId),
     /// The link was refused or has ended, for this reason. The engine attaches it again after a pause.

@@ -8,18 +8,21 @@ use bytes::Bytes;
 use hind_model::command::{Command, SessionCommand, TransactionCommand};
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::id::SessionId;
+use hind_model::outgoing::OutgoingId;
 use hind_model::protocol::Outbound;
 use hind_model::security::user::Identity;
+use hind_model::site::SiteTask;
 use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer};
-use crate::context::{Context, IdGenerator, write_frame};
+use crate::context::{Context, Ending, IdGenerator, write_frame};
 use crate::fault::{Fault, Scope, condition};
 use crate::handshake::open::RemoteOpen;
 use crate::options::Options;
 use crate::partial::budget::PartialBudget;
 use crate::payload::Payload;
-use crate::session::Session;
+use crate::session::{self, Session};
+use crate::site::describe;
 use crate::ticket::Request;
 use crate::transaction::{self, Ended, Transactions};
 
@@ -30,6 +33,7 @@ const SESSIONS: usize = 10_000;
 #[derive(Debug)]
 pub(crate) struct Channels {
     options: Arc<Options>,
+    node_id: Arc<str>,
     identity: Identity,
     pub remote_open: RemoteOpen,
     /// Set if links may agree on Core tunnelling.
@@ -47,6 +51,8 @@ pub(crate) struct Channels {
     /// The client's channel and the frame of a transfer that waits for credit (see [`Session::is_early`]). No further
     /// frame is read meanwhile.
     early: Option<(u16, Bytes)>,
+    /// The connection is to close.
+    pub ending: Option<Box<Ending>>,
 }
 
 /// The state of the session on a channel [AMQP 2.5.5].
@@ -65,6 +71,7 @@ impl Channels {
     /// A connection without sessions.
     pub fn new(
         options: Arc<Options>,
+        node_id: Arc<str>,
         identity: Identity,
         remote_open: RemoteOpen,
         channel_max: Option<u16>,
@@ -72,6 +79,7 @@ impl Channels {
     ) -> Self {
         Self {
             options,
+            node_id,
             identity,
             remote_open,
             tunnel: None,
@@ -83,7 +91,36 @@ impl Channels {
             all: Vec::new(),
             remote: BTreeMap::new(),
             early: None,
+            ending: None,
         }
+    }
+
+    /// Opens the one session of a connection that this broker has made. `begin` is the other site's answer on its channel `remote`.
+    pub fn dialled(
+        &mut self,
+        task: (OutgoingId, SiteTask),
+        now: Now,
+        remote: u16,
+        begin: &Begin<'_>,
+        out: &mut Outbound,
+    ) {
+        self.add(0, remote, begin, out);
+        self.with_session(0, now, out, |session, cx| session.start_site(task, cx));
+    }
+
+    fn add(&mut self, channel: u16, remote: u16, begin: &Begin<'_>, out: &mut Outbound) {
+        let client_id = Arc::clone(&self.remote_open.container_id);
+        let session = Session::begin(channel, begin, self.identity.clone(), client_id, out);
+        if usize::from(channel) == self.all.len() {
+            self.all.push(None);
+        }
+        self.all[usize::from(channel)] = Some(Channel::Open(Box::new(session)));
+        self.remote.insert(remote, channel);
+    }
+
+    /// Whether this broker has made the connection.
+    pub fn is_dialled(&self) -> bool {
+        matches!(self.all.first(), Some(Some(Channel::Open(session))) if session.is_dialled())
     }
 
     /// Calls `act` with the session on `channel`, if it is open, and then completes the transactions that have ended.
@@ -100,15 +137,20 @@ impl Channels {
         let mut cx = Context {
             now,
             options: &self.options,
+            node_id: &self.node_id,
             remote_open: &self.remote_open,
             transactions: &mut self.transactions,
             ids: &mut self.ids,
             drain_deadline: &mut self.drain_deadline,
             partial_budget: &self.partial_budget,
             tunnel: self.tunnel,
+            ending: &mut self.ending,
             out,
         };
         let done = act(session, &mut cx);
+        if session.has_site() {
+            session.proceed(&mut cx);
+        }
         if self.transactions.have_ended() {
             self.complete_transactions(now, out);
         }
@@ -144,7 +186,7 @@ impl Channels {
         out: &mut Outbound,
     ) -> Result<(), Fault> {
         if let Performative::Begin(begin) = performative {
-            return self.begin(now, remote, begin, out);
+            return self.begin(remote, begin, out);
         }
         let Some(channel) = self.remote.get(&remote).copied() else {
             let detail = format!("a frame arrived on channel {remote}, which has no session");
@@ -155,7 +197,11 @@ impl Channels {
                 detail,
             ));
         };
-        if let Performative::End(_) = performative {
+        if let Performative::End(end) = performative {
+            if self.is_dialled() {
+                let why = describe("the session", end.error.as_ref());
+                return Err(Fault::refused(Scope::Connection, condition::FORCED, why));
+            }
             // The client may reuse the channel without waiting for the reply [AMQP 2.5.5].
             self.remote.remove(&remote);
             self.end(now, channel, out);
@@ -201,13 +247,7 @@ impl Channels {
         debug_assert!(end.is_ok(), "a message ends at most its link or session");
     }
 
-    fn begin(
-        &mut self,
-        now: Now,
-        remote: u16,
-        begin: &Begin<'_>,
-        out: &mut Outbound,
-    ) -> Result<(), Fault> {
+    fn begin(&mut self, remote: u16, begin: &Begin<'_>, out: &mut Outbound) -> Result<(), Fault> {
         let refused = |condition, clause, detail| {
             Err(Fault::violation(
                 Scope::Connection,
@@ -224,6 +264,11 @@ impl Channels {
                 detail,
             );
         }
+        if self.is_dialled() {
+            let detail =
+                "the other broker began a session on a connection that this broker has made";
+            return refused(condition::NOT_ALLOWED, "AMQP 2.7.1 channel-max", detail);
+        }
         if self.remote.contains_key(&remote) {
             let detail = "a begin frame arrived on a channel that already has a session";
             return refused(condition::ILLEGAL_STATE, "AMQP 2.5.5", detail);
@@ -236,24 +281,12 @@ impl Channels {
             let detail = "no channel is free: the client's channel-max or the broker's limit of 10000 sessions is reached";
             return refused(condition::NOT_ALLOWED, "AMQP 2.7.1 channel-max", detail);
         };
-        let identity = self.identity.clone();
-        let mut cx = Context {
-            now,
-            options: &self.options,
-            remote_open: &self.remote_open,
-            transactions: &mut self.transactions,
-            ids: &mut self.ids,
-            drain_deadline: &mut self.drain_deadline,
-            partial_budget: &self.partial_budget,
-            tunnel: self.tunnel,
-            out,
-        };
-        let session = Session::begin(channel, remote, begin, identity, &mut cx);
-        if free == self.all.len() {
-            self.all.push(None);
-        }
-        self.all[free] = Some(Channel::Open(Box::new(session)));
-        self.remote.insert(remote, channel);
+        write_frame(
+            channel,
+            &session::begin_frame(Some(remote)),
+            out.bytes.head(),
+        );
+        self.add(channel, remote, begin, out);
         Ok(())
     }
 
@@ -295,6 +328,7 @@ impl Channels {
                 });
                 Ok(())
             }
+            Scope::Session if self.is_dialled() => Err(fault),
             Scope::Session => {
                 let request = Some(Request::End(channel));
                 self.with_session(channel, now, out, |session, cx| session.end(request, cx));
@@ -373,16 +407,23 @@ impl Channels {
                 });
                 self.retry_early(now, out);
             }
+            Event::Outgoing(order) => {
+                let has_site =
+                    |it: &Option<Channel>| matches!(it, Some(Channel::Open(it)) if it.has_site());
+                if let Some(channel) = self.all.iter().position(has_site) {
+                    self.with_session(channel as u16, now, out, |it, cx| it.order(*order, cx));
+                }
+            }
             _ => {}
         }
     }
 
-    /// The earliest time at which a drain may time out.
+    /// The earliest time at which a timer of a link may run out.
     pub fn deadline(&self) -> Option<Instant> {
         self.drain_deadline
     }
 
-    /// Detaches the links whose drain has timed out.
+    /// Runs the timers of the links.
     pub fn expire(&mut self, now: Now, out: &mut Outbound) {
         if self
             .drain_deadline

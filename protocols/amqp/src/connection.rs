@@ -15,13 +15,14 @@ use hind_model::topology::Topology;
 
 use crate::channels::Channels;
 use crate::codec::{Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader};
-use crate::context::write_frame;
+use crate::context::{Ending, write_frame};
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::handshake::LoginKind;
 use crate::idle_timeout::IdleTimeout;
 use crate::options::Options;
 use crate::payload::Payload;
+use crate::site::describe;
 use crate::ticket::Request;
 
 /// How long a client may take to answer a close.
@@ -250,6 +251,15 @@ impl Connection {
                 }
                 self.open(open, now, out)
             }
+            (State::Open(channels), Performative::Close(close)) if channels.is_dialled() => {
+                write_frame(0, &Close { error: None }, out.bytes.head());
+                out.close = Some(Closing::Refused(describe(
+                    "the connection",
+                    close.error.as_ref(),
+                )));
+                self.state = State::Closed;
+                Ok(())
+            }
             (State::Open(_), Performative::Close(_)) => {
                 if let State::Open(mut channels) =
                     mem::replace(&mut self.state, State::AwaitingLastAnswers)
@@ -378,6 +388,29 @@ impl Connection {
         }
     }
 
+    /// Closes a connection between two sites, if its session has asked for that.
+    #[inline]
+    fn end_if_asked(&mut self, now: Now, out: &mut Outbound) {
+        let State::Open(channels) = &mut self.state else {
+            return;
+        };
+        match channels.ending.take().map(|it| *it) {
+            None => {}
+            Some(Ending::Failed(why)) => {
+                self.fail(
+                    now,
+                    &Fault::refused(Scope::Connection, condition::FORCED, why),
+                    out,
+                );
+            }
+            Some(Ending::Finished) => {
+                write_frame(0, &Close { error: None }, out.bytes.head());
+                let (until, why) = (now.monotonic.after(CLOSE_TIMEOUT), "stopped".to_owned());
+                self.state = State::CloseSent { until, why };
+            }
+        }
+    }
+
     fn note_output(&mut self, now: Now, before: usize, out: &Outbound) {
         if let Some(idle) = &mut self.idle
             && out.bytes.len() > before
@@ -425,6 +458,7 @@ impl protocol::Connection for Connection {
         if result.is_err() {
             self.state = State::Closed;
         }
+        self.end_if_asked(now, out);
         if matches!(self.state, State::Closed) {
             input.clear();
         }
@@ -436,6 +470,7 @@ impl protocol::Connection for Connection {
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         let (output_before, was_paused) = (out.bytes.len(), self.paused());
         self.handle_event(now, event, out);
+        self.end_if_asked(now, out);
         self.note_output(now, output_before, out);
         // The time during which the socket was not read does not count as the client's idle time.
         if was_paused
@@ -470,12 +505,13 @@ impl protocol::Connection for Connection {
         }
         if let State::Open(channels) = &mut self.state {
             channels.expire(now, out);
+            self.end_if_asked(now, out);
         }
         let is_read = !self.paused();
         let Some(idle) = &mut self.idle else {
             return;
         };
-        if matches!(self.state, State::Closed) {
+        if matches!(self.state, State::Closed | State::CloseSent { .. }) {
             return;
         }
         if idle.is_heartbeat_due(now) {

@@ -23,17 +23,29 @@ use crate::tunnel::Tunnel;
 pub(crate) struct Context<'a> {
     pub now: Now,
     pub options: &'a Options,
+    /// This broker's container id.
+    pub node_id: &'a str,
     /// The parameters of the client's open frame.
     pub remote_open: &'a RemoteOpen,
     pub transactions: &'a mut Transactions,
     pub ids: &'a mut IdGenerator,
-    /// The earliest time at which a drain may time out.
+    /// The earliest time at which a timer of a link may run out.
     pub drain_deadline: &'a mut Option<Instant>,
     /// The memory that incomplete messages hold.
     pub partial_budget: &'a PartialBudget,
     /// What a link gets that agrees on Core tunnelling.
     pub tunnel: Tunnel,
+    /// Set to close a connection between two sites after this call.
+    pub ending: &'a mut Option<Box<Ending>>,
     pub out: &'a mut Outbound,
+}
+
+/// Why a connection between two sites closes.
+#[derive(Debug)]
+pub(crate) enum Ending {
+    /// The engine has asked for that, and no message is in flight.
+    Finished,
+    Failed(String),
 }
 
 /// Generates the names of dynamic nodes and the ids of uploads and downloads.
@@ -81,7 +93,12 @@ impl IdGenerator {
 }
 
 impl Context<'_> {
-    /// Schedules a check for timed-out drains no later than `at`.
+    /// Closes the connection after this call.
+    pub fn fail(&mut self, why: &str) {
+        *self.ending = Some(Box::new(Ending::Failed(why.to_owned())));
+    }
+
+    /// Schedules a check of the links' timers no later than `at`.
     pub fn wake_at(&mut self, at: Instant) {
         *self.drain_deadline = Some(self.drain_deadline.map_or(at, |before| before.min(at)));
     }

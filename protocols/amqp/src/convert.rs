@@ -213,7 +213,7 @@ fn named(
 }
 
 /// A number of any type, without its fraction: JavaScript clients send times as doubles.
-fn integer(value: &Value<'_>) -> Option<i64> {
+pub(crate) fn integer(value: &Value<'_>) -> Option<i64> {
     match *value {
         Value::Ubyte(n) => Some(n.into()),
         Value::Ushort(n) => Some(n.into()),

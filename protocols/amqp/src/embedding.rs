@@ -112,17 +112,17 @@ fn read(encoded: &Bytes, target: &Target, options: &Options, now: Now) -> Option
 }
 
 /// The encoded sections before the body. Each is empty if the message lacks it.
-struct Leading<'a> {
+pub(crate) struct Leading<'a> {
     header: &'a [u8],
     annotations: &'a [u8],
-    properties: &'a [u8],
-    application: &'a [u8],
+    pub properties: &'a [u8],
+    pub application: &'a [u8],
     /// Everything from the body section on.
-    rest: &'a [u8],
+    pub rest: &'a [u8],
 }
 
 impl<'a> Leading<'a> {
-    fn of(head: &'a [u8]) -> Self {
+    pub fn of(head: &'a [u8]) -> Self {
         let mut rest = head;
         let mut take = |wanted: u64| {
             let found = raw::split_descriptor(rest).filter(|(code, _)| *code == Some(wanted));
@@ -168,7 +168,12 @@ impl<'a> Leading<'a> {
 }
 
 /// Appends a section that is a map, in which `changed` replaces or removes entries.
-fn write_map(code: u64, section: &[u8], changed: &[(&str, Option<Value<'_>>)], out: &mut BytesMut) {
+pub(crate) fn write_map(
+    code: u64,
+    section: &[u8],
+    changed: &[(&str, Option<Value<'_>>)],
+    out: &mut BytesMut,
+) {
     let map = match raw::split_descriptor(section).map(|(_, map)| Value::read(map)) {
         Some(Ok(Value::Map(map))) => map,
         _ => Default::default(),

@@ -224,8 +224,15 @@ impl Connection {
         out.commands
             .push(Command::Session(CONNECTION_SESSION, metadata));
         let options = Arc::clone(&self.options);
-        let mut channels =
-            Channels::new(options, identity, remote_open, open.channel_max, self.seed);
+        let node_id = Arc::clone(&self.node_id);
+        let mut channels = Channels::new(
+            options,
+            node_id,
+            identity,
+            remote_open,
+            open.channel_max,
+            self.seed,
+        );
         channels.tunnel = self.tunnel;
         self.state = State::AwaitingContainer(Box::new(channels));
         Ok(())

@@ -32,10 +32,13 @@ mod idle_timeout;
 mod link;
 mod options;
 mod outbox;
+#[doc(hidden)]
+pub mod outgoing;
 mod partial;
 mod payload;
 mod refusal;
 mod session;
+mod site;
 mod subscription;
 mod ticket;
 mod transaction;

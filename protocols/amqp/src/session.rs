@@ -7,6 +7,7 @@ mod outgoing;
 mod pipelined;
 mod rejection;
 mod settle_second;
+mod site;
 mod transactional;
 mod unsettled;
 
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use hind_model::command::{Command, SessionCommand};
 use hind_model::event::{Answer, Refusal};
 use hind_model::id::{DeliveryId, MessageId, SessionId, TransactionId};
+use hind_model::protocol::Outbound;
 use hind_model::security::user::Identity;
 
 use crate::codec::{Begin, Flow, Performative, Symbols};
@@ -30,8 +32,10 @@ use crate::link::sender::{RequestedCredit, Sender, acquisition};
 use crate::outbox::{Outbox, Queued};
 use crate::payload::Payload;
 use crate::refusal;
+use crate::session::site::{Opening, Site};
 use crate::session::transactional::TransactionState;
 use crate::session::unsettled::Unsettled;
+use crate::site::control::Control;
 use crate::ticket::Request;
 
 /// The highest handle that a client may use.
@@ -63,12 +67,18 @@ pub(crate) struct Session {
     outbox: Outbox,
     /// The unsettled deliveries to the client.
     outgoing: Unsettled<OutgoingDelivery>,
+    /// Set if the peer is the broker of another site, and this broker attaches links too.
+    site: Option<Box<Site>>,
 }
 
 /// The state of the link that has a handle.
 #[derive(Debug)]
 enum Link {
     Attaching(Box<Attaching>),
+    /// A link between two sites that waits for the engine or for the other site.
+    Opening(Box<Opening>),
+    /// A control or event link of a federation.
+    Control(Box<Control>),
     Sender(Box<Sender>),
     Receiver(Box<Receiver>),
     Coordinator(Box<Coordinator>),
@@ -113,32 +123,36 @@ struct OutgoingDelivery {
     txn_state: TransactionState,
 }
 
+/// The broker's begin frame. `remote_channel` is set if it answers the peer's.
+pub(crate) fn begin_frame(remote_channel: Option<u16>) -> Begin<'static> {
+    Begin {
+        remote_channel,
+        next_outgoing_id: 0,
+        incoming_window: WINDOW,
+        outgoing_window: WINDOW,
+        handle_max: Some(HANDLE_MAX),
+        offered_capabilities: Symbols::default(),
+        desired_capabilities: Symbols::default(),
+        properties: None,
+    }
+}
+
 impl Session {
-    /// Opens the engine session for the client's begin frame, and sends the reply.
+    /// Opens the engine session for the peer's begin frame.
     pub fn begin(
         channel: u16,
-        remote_channel: u16,
         begin: &Begin<'_>,
         identity: Identity,
-        cx: &mut Context<'_>,
+        client_id: Arc<str>,
+        out: &mut Outbound,
     ) -> Self {
         let id = SessionId(u64::from(channel) + 1);
+        let client_id = Some(client_id);
         let open = SessionCommand::Open {
             identity,
-            client_id: Some(Arc::clone(&cx.remote_open.container_id)),
+            client_id,
         };
-        cx.submit(Command::Session(id, open));
-        let answer = Begin {
-            remote_channel: Some(remote_channel),
-            next_outgoing_id: 0,
-            incoming_window: WINDOW,
-            outgoing_window: WINDOW,
-            handle_max: Some(HANDLE_MAX),
-            offered_capabilities: Symbols::default(),
-            desired_capabilities: Symbols::default(),
-            properties: None,
-        };
-        cx.send(channel, &answer);
+        out.commands.push(Command::Session(id, open));
         Self {
             channel,
             id,
@@ -151,6 +165,7 @@ impl Session {
             accepted: AcceptedRange::default(),
             outbox: Outbox::new(channel, begin.incoming_window),
             outgoing: Unsettled::default(),
+            site: None,
         }
     }
 
@@ -236,6 +251,11 @@ impl Session {
                 receiver.renew_if_low(channel, handle, session, cx);
                 flow.echo.then(|| receiver.state(handle))
             }
+            Some(Link::Control(control)) => {
+                control.flow(flow);
+                self.push_control(handle, None, cx);
+                None
+            }
             Some(Link::Coordinator(coordinator)) => flow.echo.then(|| coordinator.state(handle)),
             _ => None,
         };
@@ -320,7 +340,9 @@ impl Session {
         match request {
             Request::Link(_, handle) => {
                 let endpoint = self.endpoint(handle);
+                self.note_missing(handle, refusal, cx);
                 match self.link(handle) {
+                    Some(Link::Opening(_)) => self.prepared(handle, Some(refusal.to_string()), cx),
                     Some(Link::Attaching(attaching)) => {
                         if !attaching.refused(refusal, endpoint, cx) {
                             let scope = Scope::Link(handle);
@@ -358,9 +380,10 @@ impl Session {
         }
     }
 
-    /// Detaches the links whose drain has timed out.
+    /// Runs the timers of the links, and detaches those whose drain has timed out.
     pub fn expire(&mut self, cx: &mut Context<'_>) {
         for handle in 0..u32::try_from(self.links.len()).unwrap_or(u32::MAX) {
+            self.expire_site(handle, cx);
             if let Some(Link::Receiver(receiver)) = self.link(handle)
                 && receiver.is_overdue(cx)
             {

@@ -7,6 +7,7 @@ use hind_model::command::{
     UploadCommand,
 };
 use hind_model::event::Event;
+use hind_model::site::SiteCommand;
 use hind_model::terminus::TerminusCommand;
 
 /// Counts commands whose answer is outstanding.
@@ -70,10 +71,10 @@ fn is_answered(command: &Command) -> bool {
         },
         Command::Send(_, send) => send.ticket.is_some(),
         Command::Upload(_, command) => matches!(command, UploadCommand::End { .. }),
+        Command::Site(command) => matches!(command, SiteCommand::MaySend(..)),
         Command::Meet(_)
         | Command::MeetInGroup(..)
         | Command::Outgoing(..)
-        | Command::Site(_)
         | Command::Download(..) => false,
         Command::Consumer(_, command) => match command {
             ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_) => true,

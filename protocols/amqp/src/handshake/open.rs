@@ -15,11 +15,12 @@ use crate::options::Options;
 
 /// The capability by which a client asks to be the only connection of its container.
 const SOLE_CONNECTION: &str = "sole-connection-for-container";
+pub(crate) const SHARED_SUBSCRIPTIONS: &str = "SHARED-SUBS";
 /// The offered capabilities, in Artemis's order and spelling, which clients compare.
 const OFFERED: [&str; 4] = [
     SOLE_CONNECTION,
     "DELAYED_DELIVERY",
-    "SHARED-SUBS",
+    SHARED_SUBSCRIPTIONS,
     "ANONYMOUS-RELAY",
 ];
 /// The connection property which announces that a close frame follows at once.
@@ -38,6 +39,8 @@ pub(crate) struct RemoteOpen {
     pub is_sole: bool,
     /// Its `product` is the Qpid JMS client.
     pub is_qpid_jms: bool,
+    /// A server offers shared subscriptions.
+    pub has_shared_subscriptions: bool,
 }
 
 impl RemoteOpen {
@@ -59,6 +62,7 @@ impl RemoteOpen {
         let product = open.properties.and_then(|it| it.get("product"));
         Ok(Self {
             is_qpid_jms: matches!(product, Some(Value::String("QpidJMS"))),
+            has_shared_subscriptions: open.offered_capabilities.0.contains(&SHARED_SUBSCRIPTIONS),
             container_id: open.container_id.into(),
             frame_size_max: frame_size_max as usize,
             idle_time_out: idle.map(|millis| Duration::from_millis(millis.into())),

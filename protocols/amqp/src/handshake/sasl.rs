@@ -58,7 +58,7 @@ pub(crate) fn write_outcome(code: u8, additional_data: Option<&[u8]>, out: &mut 
     write_frame(&outcome, out);
 }
 
-fn write_frame<'p>(performative: &impl Composite<'p>, out: &mut BytesMut) {
+pub(crate) fn write_frame<'p>(performative: &impl Composite<'p>, out: &mut BytesMut) {
     Frame::write(FrameKind::Sasl, 0, out, |out| {
         performative.write(&mut Encoder::new(out));
     });

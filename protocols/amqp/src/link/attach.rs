@@ -20,13 +20,14 @@ use hind_model::terminus::{End, Expiry, Resumed};
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
 use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
-pub(crate) use crate::link::attach::reply::send_refusal;
+pub(crate) use crate::link::attach::reply::{DELETE_ON_CLOSE, FAILED, OUTCOMES, send_refusal};
 use crate::link::filter::Filters;
 use crate::link::receiver::Receiver;
 use crate::link::resume;
 use crate::link::sender::{RequestedCredit, Sender};
 use crate::link::terminus::{Node, wanted_routing};
 use crate::refusal;
+use crate::site::served::Served;
 use crate::subscription;
 use crate::ticket::Request;
 
@@ -53,6 +54,8 @@ pub(crate) struct Attaching {
     expiry: Option<Expiry>,
     /// The state of the retained terminus.
     pub resumed: Option<Resumed>,
+    /// Set for a link of another site's federation.
+    pub served: Option<Served>,
 }
 
 /// The engine request whose reply the link waits for.
@@ -66,6 +69,8 @@ enum Step {
     DynamicTarget(Node),
     /// Creating a dynamic node to consume from.
     DynamicSource(Box<ConsumerOpen>),
+    /// Creating the queue for a federated address.
+    Federated(Box<ConsumerOpen>),
     /// Looking up a subscription by the link's name.
     Lookup(Box<ConsumerOpen>),
     /// Querying the routing types of the address, to check the requested one.
@@ -141,6 +146,7 @@ impl Attaching {
             dynamic: None,
             expiry: resume::expiry(attach),
             resumed: None,
+            served: Served::of(attach),
         };
         match attach.role {
             Role::Sender => attaching.begin_receiver(attach, endpoint, cx)?,
@@ -224,6 +230,11 @@ impl Attaching {
             return Ok(());
         };
         open.selector = Filters::of(source).selector.unwrap_or_default().to_owned();
+        if let Some(served) = self.served.clone() {
+            open.priority = priority(attach).unwrap_or(0);
+            self.serve(&served, open, attach, endpoint, cx);
+            return Ok(());
+        }
         open.browse = source
             .distribution_mode
             .as_ref()
@@ -265,6 +276,26 @@ impl Attaching {
             self.open(open, true, endpoint, cx);
         }
         Ok(())
+    }
+
+    /// The client is another site's federation. The queue of an address has the selector as its filter.
+    fn serve(
+        &mut self,
+        served: &Served,
+        mut open: Box<ConsumerOpen>,
+        attach: &codec::Attach<'_>,
+        endpoint: Endpoint,
+        cx: &mut Context<'_>,
+    ) {
+        self.expiry = None;
+        open.address = served.source();
+        let Some(create) = served.subscription(attach, &cx.remote_open.container_id) else {
+            return self.open(open, false, endpoint, cx);
+        };
+        open.selector.clear();
+        let create = ResourceCommand::CreateQueue(Box::new(create));
+        cx.submit_resource(endpoint.session, create, endpoint.request());
+        self.step = Step::Federated(open);
     }
 
     /// Creates a dynamic node if the terminus asks for one, and returns whether it does.
@@ -355,6 +386,7 @@ impl Attaching {
                 None
             }
             Step::DynamicSource(open)
+            | Step::Federated(open)
             | Step::Lookup(open)
             | Step::Compare(open)
             | Step::Replace(open) => {
@@ -447,6 +479,11 @@ impl Attaching {
     /// Handles a refusal of the current step. Returns `true` if attaching continues, by examining a conflicting
     /// subscription.
     pub fn refused(&mut self, refusal: &Refusal, endpoint: Endpoint, cx: &mut Context<'_>) -> bool {
+        if let (Step::Federated(open), Refusal::SubscriptionInUse(_)) = (&self.step, refusal) {
+            // The queue has an earlier filter, and may hold messages. As in Artemis, it is used as it is.
+            self.open(open.clone(), false, endpoint, cx);
+            return true;
+        }
         let (Step::Open(open, true), Refusal::SubscriptionInUse(queue)) = (&self.step, refusal)
         else {
             return false;
@@ -472,7 +509,7 @@ impl Attaching {
     }
 }
 
-fn read(encoded: &[u8]) -> codec::Attach<'_> {
+pub(crate) fn read(encoded: &[u8]) -> codec::Attach<'_> {
     match Performative::read(encoded) {
         Ok((Performative::Attach(attach), _)) => attach,
         _ => unreachable!("the same bytes have been read as an attach before"),
@@ -531,7 +568,7 @@ fn consumer(attach: &codec::Attach<'_>, endpoint: Endpoint) -> ConsumerOpen {
 }
 
 /// The client's limit. Some clients send the largest possible number for "no limit".
-fn message_size_max(attach: &codec::Attach<'_>) -> Option<u64> {
+pub(crate) fn message_size_max(attach: &codec::Attach<'_>) -> Option<u64> {
     attach
         .max_message_size
         .filter(|max| (1..u64::MAX / 2).contains(max))

@@ -51,6 +51,16 @@ impl<'a> Filters<'a> {
         filters
     }
 
+    /// The filters of a link that this broker begins, under Artemis's keys.
+    pub fn requested(selector: &'a str, no_local: bool) -> Self {
+        Self {
+            selector: Some(selector).filter(|it| !it.is_empty()),
+            selector_key: Some("jms-selector"),
+            no_local,
+            no_local_key: None,
+        }
+    }
+
     /// The filters that a queue's filter expression stands for, for a client of `container`.
     pub fn of_queue(filter: &'a str, container: &str) -> Self {
         let (selector, no_local) = no_local::split(filter, container);

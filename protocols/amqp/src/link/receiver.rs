@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_model::command::{Command, Send, SessionCommand};
 use hind_model::id::{SessionId, TransactionId};
 use hind_model::protocol::Tunnelling;
+use hind_model::site::SiteCommand;
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
 
@@ -18,6 +19,7 @@ use crate::fault::{Fault, Scope, condition};
 use crate::link::attach::Endpoint;
 use crate::options::Options;
 use crate::partial::Partial;
+use crate::site::inbound::Inbound;
 use crate::ticket::Request;
 use crate::tunnel::{self, Tunnel};
 
@@ -47,6 +49,8 @@ pub(crate) struct Receiver {
     pub tunnel: Tunnel,
     /// The `message-format` of the latest delivery.
     pub format: u32,
+    /// Set if this broker has attached the link, to receive from another site.
+    pub site: Option<Box<Inbound>>,
     /// The link's `delivery-count`.
     count: u32,
     credit: u32,
@@ -89,6 +93,7 @@ impl Receiver {
             retained: None,
             tunnel: None,
             format: 0,
+            site: None,
             count,
             credit: 0,
             unanswered: 0,
@@ -172,6 +177,12 @@ impl Receiver {
         endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) {
+        if let Some(site) = &self.site {
+            site.stamp(&mut send.message, cx);
+            if is_settled {
+                self.report_stored(cx);
+            }
+        }
         let is_awaited = !is_settled || self.reports_presettled(send.transaction);
         send.ticket = is_awaited.then(|| Request::Transfer(endpoint.channel, number).ticket());
         self.renew_if_low(endpoint.channel, endpoint.handle, endpoint.session, cx);
@@ -209,11 +220,49 @@ impl Receiver {
         self.unanswered = self.unanswered.saturating_sub(1);
     }
 
+    /// Counts a message of a link from another site.
+    pub fn report_stored(&self, cx: &mut Context<'_>) {
+        if let Some(site) = &self.site {
+            cx.submit(Command::Site(SiteCommand::Moved(site.link.id)));
+        }
+    }
+
+    /// Drains a link from another site and grants no more credit, or ends that. Returns whether a flow frame must be sent.
+    pub fn pause(&mut self, is_paused: bool, endpoint: Endpoint, cx: &mut Context<'_>) -> bool {
+        let Some(site) = self.site.as_mut().filter(|it| it.is_paused != is_paused) else {
+            return false;
+        };
+        site.is_paused = is_paused;
+        self.drain = (is_paused && self.credit > 0).then_some(None);
+        self.renew_if_low(endpoint.channel, endpoint.handle, endpoint.session, cx);
+        self.credit > 0
+    }
+
+    /// Asks for the credit of the next batch.
+    pub fn pull(&mut self, endpoint: Endpoint, cx: &mut Context<'_>) {
+        if !self.awaits_capacity {
+            self.request_capacity(endpoint.channel, endpoint.handle, endpoint.session, cx);
+        }
+    }
+
+    /// Whether no message is in flight, and none can follow.
+    pub fn is_quiet(&self) -> bool {
+        self.credit == 0 && self.unanswered == 0 && self.partial.is_none()
+    }
+
+    /// The full credit, and the rest at which it is renewed.
+    fn credits(&self, options: &Options) -> (u32, u32) {
+        match &self.site {
+            Some(site) => site.credits(options),
+            None => (options.credits, options.low_credits),
+        }
+    }
+
     /// The number of messages that may be in flight.
     fn window(&self, options: &Options) -> u32 {
         let by_size = CREDIT_BYTES / self.average_length.max(1);
         let by_size = u32::try_from(by_size).unwrap_or(u32::MAX);
-        options.credits.min(by_size.max(10))
+        self.credits(options).0.min(by_size.max(10))
     }
 
     /// Asks the engine whether the address has capacity, if the credit is low. The reply renews the credit.
@@ -231,15 +280,17 @@ impl Receiver {
             self.drain = None;
         }
         let left = u64::from(self.credit) + u64::from(self.unanswered);
+        let (credits, low_credits) = self.credits(cx.options);
         // Fast path: no window exceeds `credits`, so no threshold exceeds `low_credits`.
-        if self.awaits_capacity || left > u64::from(cx.options.low_credits) {
+        if self.awaits_capacity || left > u64::from(low_credits) {
             return;
         }
-        let window = self.window(cx.options);
-        let low =
-            u64::from(window) * u64::from(cx.options.low_credits) / u64::from(cx.options.credits);
-        if left <= low {
-            self.request_capacity(channel, handle, session, cx);
+        let low = u64::from(self.window(cx.options)) * u64::from(low_credits) / u64::from(credits);
+        match &mut self.site {
+            _ if left > low => {}
+            Some(site) if site.is_paused => {}
+            Some(site) if site.pulls() => site.starve(cx),
+            _ => self.request_capacity(channel, handle, session, cx),
         }
     }
 
@@ -332,6 +383,12 @@ impl Receiver {
     /// Renews the credit, because the address has capacity.
     pub fn grant_credit(&mut self, options: &Options) {
         self.awaits_capacity = false;
+        if let Some(site) = &mut self.site {
+            site.feed();
+            if site.is_paused {
+                return;
+            }
+        }
         self.drain = None;
         let window = self.window(options);
         self.credit = self.credit.max(window.saturating_sub(self.unanswered));

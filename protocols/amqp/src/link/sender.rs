@@ -10,9 +10,13 @@ use hind_model::terminus::Tags;
 use crate::codec::{Flow, Value};
 use crate::context::Context;
 use crate::fault::{Fault, Scope};
+use crate::site::outbound::Outbound;
 use crate::ticket::{OutcomeKind, Request};
 use crate::transaction;
 use crate::tunnel::Tunnel;
+
+/// What is taken off the credit of a consumer that is held. It exceeds any link credit.
+const HELD: i64 = 1 << 40;
 
 /// An attached link on which the client receives.
 #[derive(Debug)]
@@ -33,6 +37,10 @@ pub(crate) struct Sender {
     pub retained: Option<(Tags, DeliveryId)>,
     /// Set if messages that did not arrive over AMQP are sent in their Core encoding.
     pub tunnel: Tunnel,
+    /// Set if the link leads to another site.
+    pub site: Option<Box<Outbound>>,
+    /// The consumer gets no messages, whatever its credit is.
+    is_held: bool,
     /// The link's `delivery-count`: messages sent plus credit drained.
     count: u32,
     /// The remaining credit. It is negative if the client has revoked credit that was already used.
@@ -87,6 +95,8 @@ impl Sender {
             acquires: None,
             retained: None,
             tunnel: None,
+            site: None,
+            is_held: false,
             count: 0,
             left: 0,
             stop: Stop::No,
@@ -98,6 +108,13 @@ impl Sender {
     pub fn sent(&mut self) {
         self.count = self.count.wrapping_add(1);
         self.left -= 1;
+    }
+
+    /// Suspends the engine's deliveries, or resumes them. The link's credit is unaffected.
+    pub fn hold(&mut self, is_held: bool, cx: &mut Context<'_>) {
+        if std::mem::replace(&mut self.is_held, is_held) != is_held {
+            add_credit(self.consumer, if is_held { -HELD } else { HELD }, cx);
+        }
     }
 
     /// Acquires all later messages in `transaction`, if the client has named one.
@@ -149,7 +166,8 @@ impl Sender {
     pub fn flushed(&mut self, channel: u16, handle: u32, cx: &mut Context<'_>) -> bool {
         if self.stop == Stop::Draining {
             // No message may follow the flow frame that confirms the drain.
-            let none = ConsumerCommand::SetCredit(Credit::messages(0));
+            let none =
+                ConsumerCommand::SetCredit(Credit::messages(-HELD * i64::from(self.is_held)));
             cx.submit_consumer(self.consumer, none);
             flush(self.consumer, channel, handle, cx);
             self.stop = Stop::Drained;

@@ -34,8 +34,13 @@ impl Session {
             Some(Link::Coordinator(_)) => {
                 return self.control_transfer(handle, transfer, payload, cx);
             }
+            Some(Link::Control(_)) => {
+                return self.federation_transfer(handle, transfer, &payload, cx);
+            }
             // Transfers that were in flight when the link detached are discarded [AMQP 2.6.5].
-            Some(Link::DetachSent | Link::DetachReceived(..)) | None => return Ok(()),
+            Some(Link::DetachSent | Link::DetachReceived(..) | Link::Opening(_)) | None => {
+                return Ok(());
+            }
             Some(Link::Attaching(attaching)) => {
                 attaching.fault = Some(attach::unexpected_transfer(handle));
                 return Ok(());
@@ -444,6 +449,7 @@ impl Session {
         let link = handle.and_then(|handle| Some((handle, self.link(handle)?)));
         let settles_second = match link {
             Some((handle, Link::Receiver(receiver))) => {
+                receiver.report_stored(cx);
                 if !receiver.settles_second {
                     receiver.answered();
                     receiver.renew_if_low(channel, handle, id, cx);

@@ -13,6 +13,7 @@ use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
 use crate::link::attach::{self, Attached, Attaching};
 use crate::link::coordinator::Coordinator;
+use crate::site::describe;
 use crate::ticket::Request;
 
 impl Session {
@@ -47,22 +48,23 @@ impl Session {
                 detail,
             ));
         }
-        let free = self.links.iter().position(Option::is_none);
-        let free = free.unwrap_or(self.links.len());
-        let handle = u32::try_from(free).unwrap_or(u32::MAX);
-        if handle > self.handle_max {
+        if self.answered(attach, cx) {
+            return Ok(());
+        }
+        let Some(handle) = self.allocate() else {
             let detail = "no handle is free: the client's handle-max for this session is reached";
             return Err(Fault::refused(
                 Scope::Session,
                 condition::NOT_ALLOWED,
                 detail,
             ));
-        }
-        if free == self.links.len() {
-            self.links.push(None);
-        }
+        };
+        let free = handle as usize;
         self.handles.insert(attach.handle, handle);
         self.detached.remove(&attach.handle);
+        if self.attach_federated(handle, (attach, frame), cx)? {
+            return Ok(());
+        }
         let endpoint = self.endpoint(handle);
         if let (Role::Sender, Some(TargetOrCoordinator::Coordinator(_))) =
             (attach.role, &attach.target)
@@ -85,6 +87,19 @@ impl Session {
                 Err(fault)
             }
         }
+    }
+
+    /// The lowest handle without a link; `None` if the peer's `handle-max` is reached.
+    pub(super) fn allocate(&mut self) -> Option<u32> {
+        let free = self.links.iter().position(Option::is_none);
+        let free = free.unwrap_or(self.links.len());
+        let handle = u32::try_from(free)
+            .ok()
+            .filter(|it| *it <= self.handle_max)?;
+        if free == self.links.len() {
+            self.links.push(None);
+        }
+        Some(handle)
     }
 
     /// Installs an attached link, and applies the frames that the client has sent for it meanwhile.
@@ -136,7 +151,20 @@ impl Session {
         // The client may reuse the handle without waiting for the reply [AMQP 2.6.4].
         self.handles.remove(&detach.handle);
         self.detached.insert(detach.handle);
+        if self.site.is_some() {
+            let is_answer = matches!(self.link(handle), Some(Link::DetachSent));
+            let why = (!is_answer).then(|| describe("the link", detach.error.as_ref()));
+            self.site_link_ended(handle, why.as_deref(), cx);
+        }
         match self.link(handle) {
+            Some(Link::Opening(opening)) if opening.awaits_engine() => {
+                let detail = "a control link was detached before the broker had attached it";
+                return Err(Fault::refused(
+                    Scope::Session,
+                    condition::ILLEGAL_STATE,
+                    detail,
+                ));
+            }
             Some(Link::Attaching(attaching)) => attaching.detached = Some(detach.closed),
             Some(Link::DetachSent) => self.free(handle),
             _ => self.detach_link(handle, detach.closed, cx),
@@ -145,7 +173,7 @@ impl Session {
     }
 
     /// Makes the broker's handle available again.
-    fn free(&mut self, handle: u32) {
+    pub(super) fn free(&mut self, handle: u32) {
         if let Some(slot) = self.links.get_mut(handle as usize) {
             *slot = None;
         }
@@ -171,6 +199,10 @@ impl Session {
             Link::Sender(sender) => {
                 let close = ConsumerCommand::Close(Some(request.ticket()));
                 cx.submit_consumer(sender.consumer, close);
+            }
+            Link::Opening(opening) if opening.has_consumer() => {
+                let close = ConsumerCommand::Close(Some(request.ticket()));
+                cx.submit_consumer(self.endpoint(handle).consumer(), close);
             }
             _ if queue.is_some() => {
                 if let Some(queue) = queue {
@@ -224,6 +256,8 @@ impl Session {
             }
             Link::Coordinator(_)
             | Link::Attaching(_)
+            | Link::Opening(_)
+            | Link::Control(_)
             | Link::DetachReceived(..)
             | Link::DetachSent => None,
         }
@@ -240,12 +274,22 @@ impl Session {
 
     /// Closes a link with an error, and continues with the transfers of the other links.
     pub fn close_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
-        self.detach_with_error(handle, fault, cx);
+        self.detach_locally(handle, Some(fault), cx);
         self.pump(cx);
     }
 
-    /// Closes a link with an error. The caller must pump the outbox.
-    pub(super) fn detach_with_error(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
+    /// Closes a link, in order or with an error. The caller must pump the outbox.
+    pub(super) fn detach_locally(
+        &mut self,
+        handle: u32,
+        fault: Option<&Fault>,
+        cx: &mut Context<'_>,
+    ) {
+        // A link to another site that fails is only detached, so that its subscription there keeps the messages.
+        let closed = fault.is_none() || !self.is_own(handle);
+        if let Some(fault) = fault {
+            self.site_link_ended(handle, Some(&fault.description), cx);
+        }
         let slot = self.links.get_mut(handle as usize).map(Option::take);
         if let Some(Some(mut link)) = slot {
             self.end_link(handle, &link, true, cx);
@@ -257,7 +301,7 @@ impl Session {
                 _ => {}
             }
         }
-        self.send_detach(handle, true, Some(fault), cx);
+        self.send_detach(handle, closed, fault, cx);
         if let Some(slot) = self.links.get_mut(handle as usize) {
             *slot = Some(Link::DetachSent);
         }
@@ -290,6 +334,7 @@ impl Session {
                     Err(fault) => self.refuse_link(handle, &fault, cx),
                 }
             }
+            Some(Link::Opening(_)) => self.prepared(handle, None, cx),
             Some(Link::DetachReceived(closed, queue)) => {
                 let closed = *closed;
                 if let Some(queue) = queue.take() {

@@ -13,6 +13,7 @@ use crate::disposition::{Settlement, decide};
 use crate::fault::{Fault, Scope, condition};
 use crate::link::sender::Sender;
 use crate::outbox::{Queued, Sent, TransferFields};
+use crate::site::outbound;
 use crate::ticket::Request;
 use crate::{body, delivery, transaction};
 
@@ -23,17 +24,22 @@ impl Session {
             return self.send_out(delivery, cx);
         }
         // Queue nothing for a link that is detaching: another link may get its handle [AMQP 2.6.2].
-        if let Some(Link::Sender(_)) = self.link(delivery.consumer.0 as u32) {
+        if let Some(Link::Sender(_) | Link::Control(_)) = self.link(delivery.consumer.0 as u32) {
             self.outbox.wait(Queued::Message(delivery));
         }
     }
 
-    fn send_out(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
+    fn send_out(&mut self, mut delivery: Delivery, cx: &mut Context<'_>) {
         // The lower half of a consumer id is the handle.
         let handle = delivery.consumer.0 as u32;
         let Some(Link::Sender(sender)) = self.link(handle) else {
-            return;
+            return self.send_control(handle, delivery, cx);
         };
+        if let Some(site) = &mut sender.site
+            && !site.admit(&mut delivery, sender.is_settled, cx)
+        {
+            return;
+        }
         // The length of a converted message is checked when it has been measured.
         let tunnel = sender
             .tunnel
@@ -97,7 +103,7 @@ impl Session {
             condition::MESSAGE_SIZE_EXCEEDED,
             detail,
         );
-        self.detach_with_error(handle, &fault, cx);
+        self.detach_locally(handle, Some(&fault), cx);
     }
 
     /// Sends as much of the outbox as the session window allows.
@@ -134,6 +140,10 @@ impl Session {
     /// Detaches a link because its queue was deleted, an operator has closed its consumer, or it was stolen.
     pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal, cx: &mut Context<'_>) {
         let handle = consumer.0 as u32;
+        self.note_missing(handle, refusal, cx);
+        if let Some(Link::Opening(opening)) = self.link(handle) {
+            return opening.lose_consumer(refusal.to_string());
+        }
         if self
             .link(handle)
             .is_some_and(|link| matches!(link, Link::Sender(_)) || link.is_retained())
@@ -191,12 +201,21 @@ impl Session {
             transaction,
             is_settled: disposition.settled,
         };
-        let links = &self.links;
-        let is_over =
-            |number, outgoing: &mut OutgoingDelivery| match links.get(outgoing.handle as usize) {
-                Some(Some(Link::Sender(sender))) => remote.apply(number, outgoing, sender, cx),
-                _ => true,
+        let links = &mut self.links;
+        let is_over = |number, outgoing: &mut OutgoingDelivery| {
+            let Some(Some(Link::Sender(sender))) = links.get_mut(outgoing.handle as usize) else {
+                return true;
             };
+            if sender.site.is_none() || transaction.is_some() {
+                return remote.apply(number, outgoing, sender, cx);
+            }
+            let settlement = Some(outbound::settlement(sender, disposition.state.as_ref(), cx));
+            RemoteDisposition {
+                settlement,
+                ..remote
+            }
+            .apply(number, outgoing, sender, cx)
+        };
         self.outgoing.take(first, last, is_over, |_, _| {});
         Ok(())
     }
@@ -209,6 +228,7 @@ impl Session {
 }
 
 /// The client's disposition for a range of outgoing deliveries.
+#[derive(Clone, Copy)]
 struct RemoteDisposition {
     channel: u16,
     settlement: Option<Settlement>,

@@ -118,6 +118,9 @@ impl Session {
             }
             return;
         };
+        if self.is_own(handle) {
+            return self.site_message_refused(handle, (number, delivery.is_settled), refusal, cx);
+        }
         // Without credit, a transacted producer would wait for capacity before it reaches the commit that must fail.
         if !delivery.is_settled && delivery.transaction.is_none() {
             self.drain(handle, refusal, cx);
@@ -154,6 +157,45 @@ impl Session {
         }
         // `renew_credit` never fails.
         let _ = self.renew_credit(handle, cx);
+    }
+
+    /// The message of a link from another site stays at its source, and this counts no delivery attempt there. A full address
+    /// withholds credit; after any other refusal the link is attached again later.
+    fn site_message_refused(
+        &mut self,
+        handle: u32,
+        (number, is_settled): (u32, bool),
+        refusal: &Refusal,
+        cx: &mut Context<'_>,
+    ) {
+        let (channel, session) = (self.channel, self.id);
+        let Some(Link::Receiver(receiver)) = self.link(handle) else {
+            return;
+        };
+        if let Some(partial) = &mut receiver.partial
+            && partial.number == number
+            && !partial.has_ended()
+        {
+            partial.refuse();
+        }
+        if !is_settled {
+            receiver.answered();
+        }
+        let Refusal::AddressFull(full) = refusal else {
+            if !is_settled {
+                self.settle_incoming(number, None, Outcome::Released, cx);
+            }
+            return self.fail_link(handle, refusal.to_string(), cx);
+        };
+        let is_new = receiver.drain(full, channel, handle, session, cx);
+        receiver.renew_if_low(channel, handle, session, cx);
+        if is_new {
+            let state = receiver.state(handle);
+            self.send_flow(&state, cx);
+        }
+        if !is_settled {
+            self.settle_incoming(number, None, Outcome::Released, cx);
+        }
     }
 
     /// Drains the producer's credit if the refusal is for a full address.

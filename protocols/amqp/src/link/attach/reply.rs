@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use hind_model::address::name::QUALIFIER;
 use hind_model::command::{ConsumerOpen, Subscription};
+use hind_model::site::Scope;
 
 use super::{Attached, Attaching, Endpoint, message_size_max, read};
 use crate::codec::{
@@ -19,10 +20,12 @@ use crate::link::receiver::{Receiver, RetainedTags};
 use crate::link::resume;
 use crate::link::sender::Sender;
 use crate::link::terminus::Node;
+use crate::site::outbound::Outbound;
+use crate::site::served::Served;
 use crate::ticket::OutcomeKind;
 use crate::tunnel;
 
-const OUTCOMES: [&str; 4] = [
+pub(crate) const OUTCOMES: [&str; 4] = [
     "amqp:accepted:list",
     "amqp:rejected:list",
     "amqp:released:list",
@@ -31,12 +34,12 @@ const OUTCOMES: [&str; 4] = [
 
 /// The default outcome unless the client names another: `modified` with `delivery-failed`. It counts as a delivery
 /// attempt, so that the message is not redelivered for ever.
-const FAILED: Described<'static> = Described {
+pub(crate) const FAILED: Described<'static> = Described {
     descriptor: Descriptor::Code(0x27),
     encoded: &[0xc0, 2, 1, 0x41],
 };
 /// The lifetime policy of a dynamic node [AMQP 3.5.10].
-const DELETE_ON_CLOSE: Map<'static> = Map(Items {
+pub(crate) const DELETE_ON_CLOSE: Map<'static> = Map(Items {
     count: 2,
     encoded: b"\xa3\x0flifetime-policy\0\x53\x2b\x45",
 });
@@ -117,9 +120,12 @@ impl Attaching {
         sender.is_settled = attach.snd_settle_mode == Some(1);
         sender.tunnel = tunnel::agreed(&attach.offered_capabilities, cx);
         sender.message_size_max = message_size_max(&attach);
+        let served = self.served.as_ref();
+        sender.site = served.map(|it| Box::new(Outbound::Served(it.resource())));
         sender.ends_with_link = match &open.subscription {
             Subscription::Named { queue, durable, .. } if *durable => Some(Arc::clone(queue)),
             _ if attach.source.is_none() => queue_of(&open.address),
+            _ if served.is_some_and(|it| it.scope == Scope::Address) => queue_of(&open.address),
             _ => self.dynamic.clone(),
         };
         let (mut filter, recovered) = (BytesMut::new(), open.address.to_string());
@@ -177,7 +183,7 @@ impl Attaching {
             incomplete_unsettled: resumed.is_some_and(|it| it.is_incomplete),
             initial_delivery_count: Some(0),
             max_message_size: None,
-            offered_capabilities: Symbols::default(),
+            offered_capabilities: Symbols(Vec::from_iter(served.map(Served::capability))),
             desired_capabilities: tunnel::capabilities(sender.tunnel),
             properties: None,
             ..attach.clone()

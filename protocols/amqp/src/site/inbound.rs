@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What a link from another site adds to its [`Receiver`](crate::link::receiver::Receiver).
+
+use std::sync::Arc;
+
+use hind_model::command::Command;
+use hind_model::message::Message;
+use hind_model::site::{Link, PolicyKind, Scope, SiteCommand};
+
+use super::stamp;
+use crate::context::Context;
+use crate::options::Options;
+
+/// The policy and the demand of a link on which this broker receives.
+#[derive(Debug)]
+pub(crate) struct Inbound {
+    pub link: Arc<Link>,
+    /// It has no demand or is closing, so its credit is not renewed.
+    pub is_paused: bool,
+    /// It pulls batches, and has asked the engine for the next one.
+    is_starved: bool,
+}
+
+impl Inbound {
+    pub fn new(link: Arc<Link>) -> Self {
+        Self {
+            link,
+            is_paused: false,
+            is_starved: false,
+        }
+    }
+
+    /// Whether it takes a batch only when its queue is empty.
+    pub fn pulls(&self) -> bool {
+        let policy = &self.link.policy;
+        policy.tuning.credits == Some(0) && policy.scope == Scope::Queue
+    }
+
+    /// Its credit, and the rest at which that is renewed.
+    pub fn credits(&self, options: &Options) -> (u32, u32) {
+        let tuning = &self.link.policy.tuning;
+        if self.pulls() {
+            return (tuning.pull_batch, 0);
+        }
+        let credits = tuning
+            .credits
+            .filter(|it| *it > 0)
+            .unwrap_or(options.credits);
+        let low = tuning
+            .low_credits
+            .unwrap_or(options.low_credits.min(credits / 2));
+        (credits, low.min(credits - 1))
+    }
+
+    /// The batch is used up.
+    pub fn starve(&mut self, cx: &mut Context<'_>) {
+        if !std::mem::replace(&mut self.is_starved, true) {
+            cx.submit(Command::Site(SiteCommand::Starved(self.link.id)));
+        }
+    }
+
+    /// The next batch is granted.
+    pub fn feed(&mut self) {
+        self.is_starved = false;
+    }
+
+    /// Adds to a message what the policy asks for.
+    pub fn stamp(&self, message: &mut Arc<Message>, cx: &Context<'_>) {
+        let policy = &self.link.policy;
+        if policy.scope == Scope::Address {
+            let message = Arc::make_mut(message);
+            stamp::set_publisher(message, &cx.remote_open.container_id);
+            if policy.kind == PolicyKind::Federation {
+                stamp::count_hop(message);
+            }
+        }
+        if !policy.headers.is_empty() {
+            stamp::set_headers(Arc::make_mut(message), &policy.headers);
+        }
+    }
+}
