@@ -38,7 +38,7 @@ pub fn connection(
     seed: u64,
     now: Now,
     out: &mut Outbound,
-) -> Box<dyn protocol::Connection> {
+) -> Box<Dialled> {
     let Task::Site(task) = &dial.task else {
         unreachable!("the other tasks speak Core");
     };
@@ -59,8 +59,9 @@ pub fn connection(
     })
 }
 
+/// The machine of a broker connection.
 #[derive(Debug)]
-struct Dialled {
+pub struct Dialled {
     /// Set until the session has begun. Meanwhile `connection` gets no input.
     handshake: Option<Box<Handshake>>,
     connection: Connection,
@@ -186,6 +187,7 @@ impl Handshake {
                     *channel_max,
                     seed,
                 );
+                channels.tunnel = connection.tunnel;
                 channels.dialled((self.id, self.task.clone()), now, frame.channel, begin, out);
                 connection.state = State::Open(Box::new(channels));
                 (connection.idle, connection.has_opened) = (Some(idle), true);
@@ -229,6 +231,16 @@ impl Handshake {
 }
 
 impl Dialled {
+    /// Lets its links carry messages in their Core encoding.
+    #[must_use]
+    pub fn with_tunnelling(
+        mut self: Box<Self>,
+        tunnelling: &'static dyn protocol::Tunnelling,
+    ) -> Box<Self> {
+        self.connection.tunnel = Some(tunnelling);
+        self
+    }
+
     fn end(&mut self, close: Close, out: &mut Outbound) {
         (self.handshake, self.connection.state) = (None, State::Closed);
         out.close = Some(close);

@@ -17,6 +17,7 @@ use crate::codec::{
 use crate::context::Context;
 use crate::link::attach::{Endpoint, FAILED, OUTCOMES};
 use crate::link::filter::Filters;
+use crate::tunnel;
 
 /// The link property with the settings of the queue that the other site keeps for a federated address.
 pub(crate) const SOURCE_PROPERTIES: &str = "federated-address-source-properties";
@@ -223,13 +224,20 @@ impl Names<'_> {
             source.filter = (count > 0).then_some(Map(Items { count, encoded }));
         }
         let properties = self.properties();
+        let tunnel = tunnel::capabilities(cx.tunnel.filter(|_| policy.tuning.tunnels_core));
+        let (mut desired, offered) = match is_sender {
+            true => (tunnel, Symbols::default()),
+            false => (Symbols::default(), tunnel),
+        };
+        desired.0.splice(..0, required_capability(self.link));
         let attach = Attach {
             snd_settle_mode: Some(u8::from(
                 policy.tuning.presettle && !policy.kind.is_federation(),
             )),
             source: Some(source),
             target: Some(TargetOrCoordinator::Target(target)),
-            desired_capabilities: Symbols(Vec::from_iter(required_capability(self.link))),
+            offered_capabilities: offered,
+            desired_capabilities: desired,
             properties: properties.filled(),
             ..bare_attach(name, endpoint.handle, is_sender)
         };

@@ -22,6 +22,7 @@ use crate::site::control::Purpose;
 use crate::site::inbound::Inbound;
 use crate::site::names::{Names, local_target, qualified, required_capability};
 use crate::site::outbound::Outbound;
+use crate::tunnel;
 
 /// A link that is not attached at both ends yet.
 #[derive(Debug)]
@@ -209,10 +210,13 @@ impl Session {
                 missing.map(|it| format!("the other broker does not offer the capability {it}"))
             })
             .or_else(|| lacks_selector(&link, attach));
+        let agreed =
+            |theirs| tunnel::agreed(theirs, cx).filter(|_| link.policy.tuning.tunnels_core);
         self.links[handle as usize] = Some(match link.policy.direction {
             Direction::To => {
                 let mut sender = Sender::new(endpoint.consumer());
                 sender.is_settled = link.policy.tuning.presettle;
+                sender.tunnel = agreed(&attach.offered_capabilities);
                 sender.message_size_max = message_size_max(attach);
                 sender.site = Some(Box::new(Outbound::own(link)));
                 Link::Sender(Box::new(sender))
@@ -225,6 +229,7 @@ impl Session {
                 };
                 let count = attach.initial_delivery_count.unwrap_or(0);
                 let mut receiver = Receiver::new(Target::Node(node), count);
+                receiver.tunnel = agreed(&attach.desired_capabilities);
                 receiver.site = Some(Box::new(Inbound::new(link)));
                 Link::Receiver(Box::new(receiver))
             }
