@@ -33,9 +33,9 @@ use hind_logging::catalogue::{journal, limits, log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
 use hind_logging::pair_lines;
-use hind_startup::assembly;
 use hind_startup::disks::Disks;
 use hind_startup::options::{AcceptorOptions, BrokerOptions};
+use hind_startup::{assembly, sites};
 use hind_system::allocator;
 use hind_system::markers::Marker;
 use hind_system::signals::Signals;
@@ -129,7 +129,7 @@ impl Supervisor {
             acceptors: Acceptors::new(acceptors, &context, &connections),
             binding: None,
             coordinators: Coordinators::default(),
-            outgoing: Outgoing::new(&context, assembly::outgoing(&options)),
+            outgoing: Outgoing::new(&context, assembly::outgoing(&options), sites::amqp),
             searches: Searches::default(),
             announcer: Announcer {
                 name: options.name.clone(),

@@ -17,6 +17,7 @@ mod names;
 mod permissions;
 mod place;
 mod policies;
+pub(crate) mod sites;
 mod source;
 mod tree;
 mod yaml;

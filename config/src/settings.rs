@@ -9,10 +9,12 @@ use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, Me
 
 use hind_model::ha::cluster::Cluster;
 use hind_model::ha::policy::HaPolicy;
+use hind_model::site::SiteSettings;
 
 use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};
 use crate::broker::bridges::BridgeContext;
+use crate::broker::broker_connections::{self, SiteContext};
 use crate::broker::colocated::Colocation;
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
@@ -109,6 +111,8 @@ pub struct Settings {
     pub jmx: Jmx,
     /// The engine's cluster settings, without the part that `cluster` holds.
     pub(crate) forwarding: ClusterSettings,
+    /// The connections to other sites.
+    pub(crate) sites: SiteSettings,
     pub(crate) colocation: Colocation,
     pub(crate) plugins: BrokerPlugins,
     pub(crate) reported: Reported,
@@ -167,12 +171,21 @@ pub(crate) fn read(
     passive_note::note(&ha_policy, &acceptors, findings);
     let addresses = addresses::read(core, findings);
     let (rbac, is_for_messages) = core::rbac(core, findings);
+    let lock_coordinators = lock_coordinators::read(core, &acceptors, context, findings);
+    let periods = core::periods(core, findings);
+    let context = SiteContext {
+        vocabulary,
+        codec: &codec,
+        locks: &lock_coordinators,
+        connection_ttl: periods.connection_ttl_override,
+    };
+    let sites = broker_connections::read(core, context, findings);
     Settings {
         position: core.position.clone(),
         name,
         persistence_enabled,
         core_subscription_names,
-        lock_coordinators: lock_coordinators::read(core, &acceptors, context, findings),
+        lock_coordinators,
         acceptors,
         cluster,
         reported: Reported::read(core, &connectors, findings),
@@ -192,7 +205,7 @@ pub(crate) fn read(
         lock_monitor: journal::lock_monitor(core, findings),
         limits: paging::read(core, journal.buffer_timeout, findings),
         journal,
-        periods: core::periods(core, findings),
+        periods,
         graceful_shutdown: core::graceful_shutdown(core, findings),
         critical_analyzer: core::critical_analyzer(core, findings),
         network_check,
@@ -200,6 +213,7 @@ pub(crate) fn read(
         audit: Audit::default(),
         jmx: Jmx::read(core, findings),
         forwarding,
+        sites,
         colocation: Colocation::None,
         plugins,
         message_rbac: is_for_messages.then(|| rbac.clone()),

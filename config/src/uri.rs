@@ -12,6 +12,7 @@ use crate::security::secrets::Codec;
 use crate::vocabulary::{Side, Vocabulary};
 use crate::xml::Element;
 use crate::xml::check::shown;
+pub(crate) use parameters::CONNECT_TIMEOUTS;
 use parameters::Check;
 use syntax::{Deviation, Parts};
 
@@ -91,7 +92,8 @@ pub(crate) fn read(
         check.reject_unseparated(&parts.fragment, &fragment_at);
     }
     let mut parameters = check.parameters();
-    if !parts.fragment.is_empty() {
+    let is_used = is_list && side == Side::Site;
+    if !parts.fragment.is_empty() && !is_used {
         let text = match is_list {
             true => "only the first URI of a list is used; write an element for each of the others",
             false => "the text after # is ignored; write # in a value as %23",
@@ -114,6 +116,33 @@ pub(crate) fn read(
         parameters,
         codec,
     })
+}
+
+/// Reads the URI of a broker connection and its alternatives after `#`, which inherit the parameters of the first.
+pub(crate) fn read_list(
+    element: &Element,
+    vocabulary: &Vocabulary,
+    codec: &Codec,
+    findings: &mut Findings,
+) -> Vec<Uri> {
+    let mut all = Vec::from_iter(read(element, Side::Site, vocabulary, codec, findings));
+    let (Some(first), Ok(parts)) = (all.first(), syntax::parse(&element.text)) else {
+        return all;
+    };
+    let (codec, mut inherited) = (first.codec.clone(), first.parameters.clone());
+    inherited.retain(|it| it.name != "host" && it.name != "port");
+    let alternatives = parts.fragment.strip_prefix("tcp://");
+    for text in alternatives.into_iter().flat_map(|it| it.split(",tcp://")) {
+        let mut other = Element::new(&element.name, None, &place(element, parts.fragment_offset));
+        other.text = format!("tcp://{text}");
+        if let Some(mut uri) = read(&other, Side::Site, vocabulary, &codec, findings) {
+            let mut rest = inherited.clone();
+            rest.retain(|it| uri.parameter(&it.name).is_none());
+            uri.parameters.extend(rest);
+            all.push(uri);
+        }
+    }
+    all
 }
 
 /// The parts of a `tcp://` URI. `vm://` is noted, since no client can be in the broker's process.

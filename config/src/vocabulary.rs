@@ -89,6 +89,8 @@ impl Word {
 pub(crate) enum Side {
     Acceptor,
     Connector,
+    /// A broker connection, which has the parameters of a connector and those of AMQP.
+    Site,
 }
 
 /// All the words, by the type they stand in.
@@ -137,13 +139,15 @@ impl Vocabulary {
 
     /// The URI parameters of one side.
     pub fn parameters(&self, side: Side) -> impl Iterator<Item = &Word> {
+        let is_amqp =
+            move |word: &Word| side == Side::Site && hind_amqp::Options::KEYS.contains(&word.name);
         let side = match side {
             Side::Acceptor => "acceptor",
-            Side::Connector => "connector",
+            Side::Connector | Side::Site => "connector",
         };
         self.parameters
             .iter()
-            .filter(move |(of, _)| *of == side || *of == "both")
+            .filter(move |(of, word)| *of == side || *of == "both" || is_amqp(word))
             .map(|(_, word)| word)
     }
 }

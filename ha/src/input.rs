@@ -13,6 +13,7 @@ use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing::OutgoingId;
 use hind_model::settings::Clustered;
+use hind_model::site::SiteSettings;
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -67,6 +68,9 @@ pub enum Input {
     Configuration(Box<Reloadable>),
     /// The same with the cluster settings, of which the Core bridges, connectors and discovery groups are applied.
     ClusteredConfiguration(Box<Clustered<Reloadable>>),
+    /// The same with the connections to other sites.
+    #[doc(hidden)]
+    SiteConfiguration(Box<Clustered<Reloadable>>, Arc<SiteSettings>),
     /// The answer to [`HostCommand::Manage`](crate::effect::HostCommand::Manage).
     Managed(Ticket, Box<HostAnswer>),
     /// The state of the host, for management.

@@ -12,6 +12,7 @@ mod start;
 mod status;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
 use hind_engine::management::facts::NodeRequest;
@@ -21,6 +22,7 @@ use hind_engine::work;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::OutgoingId;
+use hind_model::site::SiteSettings;
 use hind_model::time::{Instant, Now};
 
 use crate::activation::late_tail::LateTails;
@@ -142,6 +144,14 @@ impl Node {
         }
     }
 
+    /// Sets the connections to other sites of a node that has not started. It makes them whenever it is active.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_sites(mut self, sites: Arc<SiteSettings>) -> Self {
+        self.engine.configure_sites(sites);
+        self
+    }
+
     /// Runs a turn with one input.
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Effects) {
         self.handle_all(now, [input], effects);
@@ -245,6 +255,10 @@ impl Node {
             Input::ClusteredConfiguration(anew) => {
                 self.engine.configure_cluster(anew.cluster);
                 self.step(now, Input::Configuration(Box::new(anew.base)), effects);
+            }
+            Input::SiteConfiguration(anew, sites) => {
+                self.engine.configure_sites(sites);
+                self.step(now, Input::ClusteredConfiguration(anew), effects);
             }
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
@@ -451,6 +465,7 @@ impl Node {
             | Input::OutgoingEnded(OutgoingId::Node(_), _)
             | Input::Discovered(..)
             | Input::ClusteredConfiguration(_)
+            | Input::SiteConfiguration(..)
             | Input::Store(_) => {
                 unreachable!("`step` handles the inputs that are not the engine's")
             }

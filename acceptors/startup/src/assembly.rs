@@ -35,6 +35,12 @@ pub use crate::compat::assembly::*;
 /// The version of Artemis that Hind replaces, reported wherever the broker names its own version.
 pub const COMPATIBLE_WITH: &str = "2.44.0";
 
+/// The version that the log and AMQP peers are given.
+pub(crate) fn version() -> String {
+    let own = env!("CARGO_PKG_VERSION");
+    format!("{own} (compatible with Apache ActiveMQ Artemis {COMPATIBLE_WITH})")
+}
+
 /// An acceptor parameter whose value its protocol does not understand.
 #[derive(Debug)]
 pub struct BadParameter {
@@ -80,10 +86,7 @@ pub fn options(
     if !errors.is_empty() {
         return Err(errors);
     }
-    options.version = format!(
-        "{} (compatible with Apache ActiveMQ Artemis {COMPATIBLE_WITH})",
-        env!("CARGO_PKG_VERSION")
-    );
+    options.version = version();
     options.modules = [
         ("hind-amqp", "AMQP"),
         ("hind-core", "CORE"),
@@ -176,9 +179,8 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
         cluster: settings.cluster_settings(),
     };
     let options = pair_options(settings);
-    Ok(Box::new(
-        Node::clustered(node, seed).with_pair_options(options),
-    ))
+    let node = Node::clustered(node, seed).with_pair_options(options);
+    Ok(Box::new(node.with_sites(settings.sites())))
 }
 
 /// The further settings of a replicated broker. They depend on whether its own address is available at this moment.
@@ -196,10 +198,11 @@ fn pair_options(settings: &Settings) -> PairOptions {
 /// The node's input for changed settings.
 #[doc(hidden)]
 pub fn configuration_input(settings: &Settings) -> Input {
-    Input::ClusteredConfiguration(Box::new(hind_model::settings::Clustered {
+    let anew = hind_model::settings::Clustered {
         base: settings.node().engine.into(),
         cluster: settings.cluster_settings(),
-    }))
+    };
+    Input::SiteConfiguration(Box::new(anew), settings.sites())
 }
 
 /// The options of the protocol machines of outgoing connections.
@@ -445,13 +448,7 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     }
     options.peer_has_tls = pairing::has_tls(settings);
     options.core_subscription_names = settings.core_subscription_names;
-    options.product = (
-        "hind".to_owned(),
-        format!(
-            "{} (compatible with Apache ActiveMQ Artemis {COMPATIBLE_WITH})",
-            env!("CARGO_PKG_VERSION")
-        ),
-    );
+    options.product = ("hind".to_owned(), version());
     // Completed at the first connection, as for MQTT.
     let complete = OnceLock::new();
     Ok(Arc::new(move |opening: &Opening| {

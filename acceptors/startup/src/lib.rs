@@ -13,3 +13,5 @@ pub mod network;
 pub mod options;
 pub mod pairing;
 mod passive_ports;
+#[doc(hidden)]
+pub mod sites;

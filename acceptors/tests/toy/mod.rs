@@ -204,6 +204,7 @@ impl ToyNode {
             | Input::DiskSpace(_)
             | Input::Configuration(_)
             | Input::ClusteredConfiguration(_)
+            | Input::SiteConfiguration(..)
             | Input::Operator(Operation::Force | Operation::FailoverOnShutdown(_)) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");

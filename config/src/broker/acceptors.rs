@@ -185,7 +185,7 @@ fn acceptor(
     let name = named(element, uri.value("name"), findings)?;
     let protocols = protocols(&uri, findings);
     if protocols.contains(&Protocol::Amqp) {
-        keep_supported_mechanisms(&mut uri, findings);
+        keep_supported_mechanisms(&mut uri, "the acceptor offers", findings);
     }
     effective(
         "acceptors",
@@ -242,8 +242,8 @@ fn acceptor(
     })
 }
 
-/// Drops the SASL mechanisms that Hind lacks. If that leaves none, no AMQP client could log in, which is an error.
-fn keep_supported_mechanisms(uri: &mut Uri, findings: &mut Findings) {
+/// Drops the SASL mechanisms that Hind lacks. If that leaves none, nobody could log in over AMQP, which is an error.
+pub(crate) fn keep_supported_mechanisms(uri: &mut Uri, subject: &str, findings: &mut Findings) {
     const NAME: &str = "saslMechanisms";
     let Some(parameter) = uri.parameters.iter_mut().find(|it| it.name == NAME) else {
         return;
@@ -262,7 +262,7 @@ fn keep_supported_mechanisms(uri: &mut Uri, findings: &mut Findings) {
     parameter.value = supported.join(",");
     match supported.is_empty() {
         true => findings.error(fault),
-        false => findings.tolerate(&fault, &format!("the acceptor offers {}", parameter.value)),
+        false => findings.tolerate(&fault, &format!("{subject} {}", parameter.value)),
     }
 }
 

@@ -133,6 +133,7 @@ impl Settings {
     fn scale_down_to(&mut self, host: &Connector) {
         self.acceptors.clear();
         self.lock_coordinators.clear();
+        self.sites.connections.clear();
         self.cluster.broadcast_groups.clear();
         for connection in &mut self.cluster.connections {
             connection.peers = Peers::NONE;

@@ -153,7 +153,7 @@ impl Connectors {
     }
 }
 
-fn connector(name: &str, uri: Uri) -> Result<Connector, Box<ConfigError>> {
+pub(crate) fn connector(name: &str, uri: Uri) -> Result<Connector, Box<ConfigError>> {
     let (hosts, port) = uri.address?;
     let fault = |problem: String, expected| {
         Box::new(ConfigError::new(&uri.position, "connector", problem).expected(expected))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<lock-coordinators>`: locks that decide whether some acceptors are open.
+//! `<lock-coordinators>`: locks that decide whether some acceptors are open and some broker connections run.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use hind_model::ha::policy::LockService;
 
 use crate::broker::acceptors::{Acceptor, named};
 use crate::broker::lock_service::{self, LockContext};
-use crate::error::{ConfigError, Findings};
+use crate::error::{ConfigError, Findings, Position};
 use crate::nearest::nearest;
 use crate::xml::Element;
 use crate::xml::check::shown;
@@ -41,19 +41,26 @@ pub(crate) fn read(
     let locks: Vec<_> = elements
         .filter_map(|it| coordinator(it, context, findings))
         .collect();
-    let names = || locks.iter().map(|lock| lock.name.as_str());
-    for acceptor in acceptors {
-        let Some((name, position)) = &acceptor.lock_coordinator else {
-            continue;
-        };
-        if !names().any(|known| known == name) {
-            let problem = format!("no <lock-coordinator> has the name {}", shown(name));
-            let error = ConfigError::new(position, "lock-coordinator", problem);
-            let near = nearest(name, names()).map(str::to_owned);
-            findings.error(error.nearest(near));
-        }
+    for (name, position) in acceptors.iter().flat_map(|it| &it.lock_coordinator) {
+        require(name, position, &locks, findings);
     }
     locks
+}
+
+/// Reports a reference to a lock coordinator that does not exist.
+pub(crate) fn require(
+    name: &str,
+    position: &Position,
+    locks: &[LockCoordinator],
+    findings: &mut Findings,
+) {
+    let names = || locks.iter().map(|lock| lock.name.as_str());
+    if !names().any(|known| known == name) {
+        let problem = format!("no <lock-coordinator> has the name {}", shown(name));
+        let error = ConfigError::new(position, "lock-coordinator", problem);
+        let near = nearest(name, names()).map(str::to_owned);
+        findings.error(error.nearest(near));
+    }
 }
 
 /// A lock id becomes the name of a file, a znode or a Lease.

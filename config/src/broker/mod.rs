@@ -5,6 +5,7 @@ pub mod acceptors;
 pub(crate) mod address_settings;
 pub mod addresses;
 pub(crate) mod bridges;
+pub(crate) mod broker_connections;
 pub(crate) mod cluster_connections;
 #[doc(hidden)]
 pub mod colocated;

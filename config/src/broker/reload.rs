@@ -7,10 +7,11 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-const RELOADABLE: [&str; 5] = [
+const RELOADABLE: [&str; 6] = [
     "address-settings",
     "addresses",
     "bridges",
+    "broker-connections",
     "diverts",
     "security-settings",
 ];
@@ -44,6 +45,7 @@ impl Settings {
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);
         (settings.forwarding.bridges).clone_from(&anew.forwarding.bridges);
+        settings.sites.clone_from(&anew.sites);
         settings.address_settings.clone_from(&anew.address_settings);
         settings.security.matches.clone_from(&anew.security.matches);
         if with_acceptors {

@@ -10,7 +10,7 @@ use crate::xml::Element;
 
 use super::names::Names;
 use super::place::Places;
-use super::{REDACTED, policies};
+use super::{REDACTED, policies, sites};
 
 const FACTORIES: &str = "org.apache.activemq.artemis.core.remoting.impl.netty";
 
@@ -71,6 +71,7 @@ impl Export<'_> {
     fn line(&mut self, key: &str, value: &str) {
         let last = key.rsplit('.').next().unwrap_or(key).to_lowercase();
         let is_secret = last.contains("password") && !["true", "false"].contains(&value);
+        let is_secret = is_secret || last == "uri" && value.to_lowercase().contains("password");
         let value = if is_secret || value.starts_with("ENC(") {
             REDACTED
         } else {
@@ -97,6 +98,9 @@ impl Export<'_> {
                 for attribute in element.attributes.iter().filter(|it| it.name != "match") {
                     let name = self.places.names.property(of, &attribute.name);
                     self.line(&format!("{prefix}{name}"), &attribute.value);
+                }
+                for (name, value) in sites::transport_properties(element) {
+                    self.line(&format!("{prefix}{name}"), value);
                 }
                 let vocabulary = self.places.vocabulary;
                 let words = vocabulary.words(of).iter();
@@ -127,6 +131,9 @@ impl Export<'_> {
         if !matches!(word.status, Status::Supported | Status::Inherited) {
             return;
         }
+        if let Some(list) = sites::list(of, word.name) {
+            return self.named_in_properties(&format!("{prefix}{list}"), parent, word.name, inner);
+        }
         let identifier = self.places.item(word).map(|item| item.key);
         let is_list = self.places.item_of(of).is_some();
         for child in parent.all(word.name) {
@@ -151,6 +158,18 @@ impl Export<'_> {
             } else {
                 self.element(&format!("{key}."), child, inner);
             }
+        }
+    }
+
+    /// Writes the children `word`, of type `of`, of a list of [`sites`].
+    fn named_in_properties(&mut self, list: &str, parent: &Element, word: &str, of: &str) {
+        let children = parent.children.iter().enumerate();
+        for (index, child) in children.filter(|(_, it)| it.name == word) {
+            let item = format!("{list}.{}.", quoted(&sites::key(parent, index)));
+            if !of.ends_with("MatchType") {
+                self.line(&format!("{item}type"), &word.to_uppercase());
+            }
+            self.element(&item, child, of);
         }
     }
 
@@ -276,7 +295,7 @@ fn split(list: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A name as one part of a key.
-fn quoted(name: &str) -> String {
+pub(super) fn quoted(name: &str) -> String {
     match name.contains('.') {
         true => format!("\"{name}\""),
         false => name.to_owned(),

@@ -10,7 +10,7 @@ use crate::xml::Element;
 use crate::xml::check::shown;
 
 use super::names::{self, Names};
-use super::{addresses, permissions, policies};
+use super::{addresses, permissions, policies, sites};
 
 /// The attributes that identify an item of a list.
 const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
@@ -35,7 +35,7 @@ pub(super) enum PropertyError {
         nearest: Option<String>,
     },
     Wrong(Fault),
-    /// It needs a Java class that Hind cannot do without.
+    /// It needs a Java class that Hind cannot do without, or cannot be skipped for another reason.
     Refused(Fault),
     /// The property belongs to this element, which Hind does not support yet.
     NotBuilt(Box<Word>),
@@ -65,6 +65,10 @@ impl From<Fault> for PropertyError {
 impl PropertyError {
     pub fn wrong(problem: impl Into<String>, expected: impl Into<String>) -> Self {
         Fault::new(problem, expected).into()
+    }
+
+    pub fn refused(problem: impl Into<String>, expected: impl Into<String>) -> Self {
+        Self::Refused(Fault::new(problem, expected))
     }
 }
 
@@ -175,6 +179,9 @@ impl Places<'_> {
                 return addresses::free_queue(self, element, inner);
             }
             _ => {}
+        }
+        if let Some(outcome) = sites::put(self, element, (of, name), inner) {
+            return outcome;
         }
         if let Some(target) = self.names.target(of, name) {
             return self.follow(element, of, target, inner);
@@ -291,7 +298,8 @@ impl Places<'_> {
     pub fn item_of(&self, list: &str) -> Option<Item<'_>> {
         let words = self.vocabulary.words(list);
         let is_plain = |word: &Word| !matches!(word.value.kind, Kind::Elements(_));
-        if words.iter().any(is_plain) {
+        // A federation has several lists.
+        if words.iter().any(is_plain) || list == "amqp-federation-type" {
             return None;
         }
         words.iter().rev().find_map(|word| self.item(word))

@@ -2,6 +2,8 @@
 //! SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC 7677), the broker's side: a client proves that it knows a password which
 //! neither of the two sends or keeps.
 
+mod client;
+
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -13,6 +15,9 @@ use subtle::ConstantTimeEq;
 
 use crate::security::masked;
 use crate::security::users::UserFiles;
+
+#[doc(hidden)]
+pub use client::ScramClient;
 
 /// How often a password is hashed with its salt.
 pub const ITERATIONS: u32 = 4096;

@@ -86,6 +86,9 @@ const HTTP_HEADER: &str = "nettyHttpHeader.";
 /// Hind's own parameter. No file that Artemis starts on depends on a wrong value being ignored, so that is an error.
 const WHILE_PASSIVE: &str = "whilePassive";
 
+/// The two names of a connector's time limit. Only a broker connection applies it.
+pub(crate) const CONNECT_TIMEOUTS: [&str; 2] = ["connect-timeout-millis", "connectTimeoutMillis"];
+
 const IGNORED: &str = "it is ignored";
 
 /// Checks the parameters of one URI.
@@ -165,10 +168,12 @@ impl Check<'_> {
             _ if word.name == WHILE_PASSIVE => written.to_ascii_lowercase(),
             _ => written.to_owned(),
         };
+        // The links of a broker connection pull batches then.
+        let is_pulling = self.side == Side::Site && word.name == "amqpCredits" && value == "0";
         if let Some(expected) = word
             .value
             .refuse(&value)
-            .or_else(|| protocols_expect(word.name, &value))
+            .or_else(|| protocols_expect(word.name, &value).filter(|_| !is_pulling))
         {
             let near = nearest(written, word.value.words().iter().copied()).map(str::to_owned);
             self.reject(&invalid(given, written).expected(expected).nearest(near));
@@ -195,7 +200,7 @@ impl Check<'_> {
         let names = |side| self.vocabulary.parameters(side).map(|word| word.name);
         let (other_side, owner) = match self.side {
             Side::Acceptor => (Side::Connector, "connectors"),
-            Side::Connector => (Side::Acceptor, "acceptors"),
+            Side::Connector | Side::Site => (Side::Acceptor, "acceptors"),
         };
         let unknown = fault(given, format!("unknown parameter {}", plain(name)));
         if given.deviation == Some(Deviation::Unescaped) {
@@ -210,7 +215,7 @@ impl Check<'_> {
         } else if let Some(meant) = self.security_parameter_meant(given) {
             let error = unknown.expected("the exact name of a security parameter");
             self.findings.error(error.nearest(Some(meant.to_owned())));
-        } else if self.side == Side::Acceptor || !name.starts_with(HTTP_HEADER) {
+        } else if self.side != Side::Connector || !name.starts_with(HTTP_HEADER) {
             let near =
                 near_miss(name, names(self.side)).or_else(|| nearest(name, names(self.side)));
             self.findings
@@ -315,14 +320,15 @@ impl Check<'_> {
     }
 
     fn status(&mut self, word: &Word, given: &Given, value: &str) {
-        if word.harmless(value) {
+        let is_timeout = CONNECT_TIMEOUTS.contains(&word.name);
+        if word.harmless(value) || self.side == Side::Site && is_timeout {
             return;
         }
         if word.status == Status::Refused {
             self.error_under_tls(refusal(&given.position, word.name, word.name, word.reason));
         } else if let Some((level, text)) = note(word, word.name)
             // A connector's parameters reach the clients with the topology, whatever the broker does with them.
-            && self.side == Side::Acceptor
+            && self.side != Side::Connector
         {
             self.findings.note(level, &given.position, word.name, text);
         }

@@ -40,6 +40,12 @@ impl Engine {
         self.sites.settings = settings;
     }
 
+    /// What [`Engine::configure_sites`] has set.
+    #[doc(hidden)]
+    pub fn site_settings(&self) -> Arc<SiteSettings> {
+        Arc::clone(&self.sites.settings)
+    }
+
     /// Handles a report from the machine of an outgoing connection.
     pub(super) fn outgoing_report(
         &mut self,

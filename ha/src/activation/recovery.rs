@@ -177,7 +177,9 @@ impl Recovery<'_> {
     fn found_damage(&mut self, damage: &Damage, effects: &mut Effects) -> Result<(), Refused> {
         self.startup
             .judge_damage(damage, self.pair.is_some(), effects)?;
+        let sites = self.engine.site_settings();
         *self.engine = settings::new_engine(self.settings, self.seed);
+        self.engine.configure_sites(sites);
         *self.storage = Storage::new(self.settings.journal.clone());
         let salvage = Salvage::new(self.startup.segments().to_vec(), self.checkpoint.written());
         self.continue_salvage(Box::new(salvage), None, effects)

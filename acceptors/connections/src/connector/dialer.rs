@@ -111,13 +111,34 @@ impl Dialer {
         address: &str,
         parameters: &Parameters,
     ) -> io::Result<Socket> {
-        let enabled = parameters.iter().rfind(|(name, _)| name == "sslEnabled");
-        let client = match enabled.is_some_and(|(_, value)| value == "true") {
+        let client = match has_tls(parameters) {
             true => Some(self.client(address, parameters).await?),
             false => None,
         };
         let socket = self.0.resolver.connect(address).await?;
         self.secure(socket, address, client.as_ref()).await
+    }
+
+    /// Connects as `parameters` alone say, whose passwords are not masked. The stores are read for each connection, so a renewed
+    /// certificate needs no restart. Also returns whether they hold a key.
+    pub(crate) async fn connect_site(
+        &self,
+        address: &str,
+        parameters: &Parameters,
+    ) -> io::Result<(Socket, bool)> {
+        let client = match has_tls(parameters) {
+            true => Some(self.open(parameters).await?),
+            false => None,
+        };
+        let has_key = |it: &Client| it.config().client_auth_cert_resolver.has_certs();
+        let socket = self.0.resolver.connect(address).await?;
+        let socket = self.secure(socket, address, client.as_ref()).await?;
+        Ok((socket, client.as_ref().is_some_and(has_key)))
+    }
+
+    async fn open(&self, parameters: &Parameters) -> io::Result<Client> {
+        let (parameters, folder) = (parameters.to_vec(), self.0.folder.lock().clone());
+        tokio::task::spawn_blocking(move || open(&parameters, &folder)).await?
     }
 
     /// The TLS client for these parameters, which are those of the connector for `address` if there is one.
@@ -127,10 +148,7 @@ impl Dialer {
         }
         let client = match self.0.named.get(address) {
             Some(Some(client)) => client.clone(),
-            _ => {
-                let (parameters, folder) = (parameters.to_vec(), self.0.folder.lock().clone());
-                tokio::task::spawn_blocking(move || open(&parameters, &folder)).await??
-            }
+            _ => self.open(parameters).await?,
         };
         let mut known = self.0.by_parameters.lock();
         if known.len() < PARAMETER_SETS_MAX {
@@ -177,6 +195,11 @@ impl Dialer {
             }
         }
     }
+}
+
+fn has_tls(parameters: &Parameters) -> bool {
+    let enabled = parameters.iter().rfind(|(name, _)| name == "sslEnabled");
+    enabled.is_some_and(|(_, value)| value == "true")
 }
 
 fn open(parameters: &Parameters, folder: &Path) -> io::Result<Client> {

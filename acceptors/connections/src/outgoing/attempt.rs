@@ -8,9 +8,11 @@ use hind_core::outgoing::{self, Options};
 use hind_ha::input::Input;
 use hind_model::outgoing::{Dial, Task};
 use hind_model::protocol::Outbound;
+use hind_model::site::Wire;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::AmqpMachine;
 use crate::connection::{Connection, End, SharedContext};
 use crate::socket::Socket;
 
@@ -20,7 +22,7 @@ const HUNG_UP: &str = "closed by this broker";
 pub(super) async fn run(
     context: Arc<SharedContext>,
     dial: Dial,
-    options: Options,
+    (options, amqp): (Options, AmqpMachine),
     mut hung_up: oneshot::Receiver<()>,
 ) {
     let id = dial.id;
@@ -30,30 +32,43 @@ pub(super) async fn run(
         _ = &mut hung_up => return report(HUNG_UP.to_owned()),
         connected = connect(&context, &dial) => connected,
     };
-    let socket = match connected {
-        Ok(socket) => socket,
+    let (now, mut out) = (context.clock.now(), Outbound::default());
+    let opened = connected.and_then(|(socket, has_certificate)| {
+        let machine = match &dial.task {
+            Task::Site(site) if site.connection.wire == Wire::Amqp => {
+                amqp(&dial, has_certificate, now, &mut out)?
+            }
+            _ => outgoing::connection(&dial, &options, now, &mut out),
+        };
+        Ok((socket, machine))
+    });
+    let (socket, machine) = match opened {
+        Ok(opened) => opened,
         Err(error) => return report(error.to_string()),
     };
-    let mut out = Outbound::default();
-    let machine = outgoing::connection(&dial, &options, context.clock.now(), &mut out);
     let connection = Connection::dialled(Arc::clone(&context), socket, machine, out);
     let (end, closing) = connection.serve_dialled(hung_up).await;
     report(end.map_or_else(|| HUNG_UP.to_owned(), |end| reason(&end)));
     closing.await;
 }
 
-async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<Socket> {
-    let dialer = context.peers.dialer();
-    let is_cluster = match &dial.task {
-        Task::Forward(forward) => forward.cluster.is_some(),
-        Task::Membership | Task::ScaleDown(_) => true,
-        Task::Site(_) => false,
-    };
+/// Connects, and tells whether an AMQP connection has a certificate to log in with.
+async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Socket, bool)> {
+    let (dialer, address, parameters) = (context.peers.dialer(), &dial.address, &dial.parameters);
     let connecting = async {
-        match is_cluster {
-            true => dialer.connect_member(&dial.address, &dial.parameters).await,
-            false => dialer.connect_with(&dial.address, &dial.parameters).await,
-        }
+        let is_cluster = match &dial.task {
+            Task::Site(site) if site.connection.wire == Wire::Amqp => {
+                return dialer.connect_site(address, parameters).await;
+            }
+            Task::Site(_) => false,
+            Task::Forward(forward) => forward.cluster.is_some(),
+            Task::Membership | Task::ScaleDown(_) => true,
+        };
+        let socket = match is_cluster {
+            true => dialer.connect_member(address, parameters).await,
+            false => dialer.connect_with(address, parameters).await,
+        };
+        Ok((socket?, false))
     };
     let limit = dial.timeouts.call_timeout;
     timeout(limit, connecting).await.unwrap_or_else(|_| {

@@ -5,11 +5,14 @@ mod attempt;
 pub mod searches;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_core::outgoing::Options;
 use hind_model::outgoing::{Dial, OutgoingId, Request, Task};
+use hind_model::protocol::{Connection, Outbound};
+use hind_model::time::Now;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -17,6 +20,9 @@ use crate::connection::SharedContext;
 
 /// How long a connection may take to finish once the node has stopped serving.
 const STOP_GRACE: Duration = Duration::from_secs(1);
+
+/// Makes the AMQP machine of a connection to another site. The flag is whether its TLS has a key of this broker.
+pub type AmqpMachine = fn(&Dial, bool, Now, &mut Outbound) -> io::Result<Box<dyn Connection>>;
 
 /// The attempts that are running.
 type Attempts = Mutex<BTreeMap<OutgoingId, Running>>;
@@ -36,14 +42,16 @@ struct Running {
 pub struct Outgoing {
     context: Arc<SharedContext>,
     options: Options,
+    amqp: AmqpMachine,
     attempts: Arc<Attempts>,
 }
 
 impl Outgoing {
-    pub fn new(context: &Arc<SharedContext>, options: Options) -> Self {
+    pub fn new(context: &Arc<SharedContext>, options: Options, amqp: AmqpMachine) -> Self {
         Self {
             context: Arc::clone(context),
             options,
+            amqp,
             attempts: Arc::default(),
         }
     }
@@ -77,9 +85,9 @@ impl Outgoing {
         let id = dial.id;
         self.attempts.lock().insert(id, running);
         let (context, options) = (Arc::clone(&self.context), self.options.clone());
-        let attempts = Arc::clone(&self.attempts);
+        let (amqp, attempts) = (self.amqp, Arc::clone(&self.attempts));
         tokio::spawn(async move {
-            attempt::run(context, dial, options, hung_up).await;
+            attempt::run(context, dial, (options, amqp), hung_up).await;
             attempts.lock().remove(&id);
         });
     }

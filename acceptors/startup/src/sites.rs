@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Makes the AMQP machine of a connection to another site.
+
+use std::io;
+use std::sync::Arc;
+
+use hind_amqp::outgoing::{self, Sasl};
+use hind_config::security::scram::{Hash, ScramClient};
+use hind_model::outgoing::Dial;
+use hind_model::protocol::{Connection, Outbound};
+use hind_model::security::exchange::ClientExchange;
+use hind_model::time::Now;
+use hind_system::entropy;
+
+use crate::assembly;
+
+/// The machine for `dial`. `has_certificate`: the connection has TLS with a key of this broker.
+///
+/// # Errors
+/// A parameter is invalid, or the system gives no randomness.
+pub fn amqp(
+    dial: &Dial,
+    has_certificate: bool,
+    now: Now,
+    out: &mut Outbound,
+) -> io::Result<Box<dyn Connection>> {
+    let parameters = dial.parameters.iter();
+    let options = hind_amqp::Options::parse(parameters.map(|(key, value)| (&**key, &**value)));
+    let options = Arc::new(hind_amqp::Options {
+        product: ("hind".to_owned(), assembly::version()),
+        ..options.map_err(io::Error::other)?
+    });
+    let sasl = Sasl {
+        exchanges: scram(dial)?,
+        has_certificate,
+    };
+    let seed = entropy::seed()?;
+    Ok(outgoing::connection(dial, options, sasl, seed, now, out))
+}
+
+/// The SCRAM mechanisms, the strongest first; none without a user and a password.
+fn scram(dial: &Dial) -> io::Result<Vec<Box<dyn ClientExchange>>> {
+    let (Some(user), Some(password)) = (&dial.credentials.user, &dial.credentials.password) else {
+        return Ok(Vec::new());
+    };
+    let nonce = format!("{:032x}", entropy::node_seed()?);
+    let client = |hash| -> Box<dyn ClientExchange> {
+        Box::new(ScramClient::new(hash, user, password, &nonce))
+    };
+    Ok(Hash::ALL.map(client).into())
+}
