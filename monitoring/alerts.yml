@@ -116,6 +116,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The bridge {{ $labels.bridge }} on {{ $labels.instance }} does not forward, and messages wait on {{ $labels.queue }}. `hind why` names the cause."
+      - alert: HindBrokerConnectionDown
+        expr: artemis_broker_connection_up == 0 and artemis_broker_connection_wanted == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The broker connection {{ $labels.connection }} on {{ $labels.instance }} is not connected. `hind why` names the cause."
       - alert: HindQueueWithoutConsumer
         expr: delta(artemis_message_count{queue!~"(DLQ|ExpiryQueue|EXP)(\\..*)?"}[15m]) > 0 and artemis_consumer_count == 0
         for: 30m

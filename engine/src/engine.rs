@@ -24,6 +24,7 @@ macro_rules! managed {
             deletions: &mut $engine.deletions,
             transactions: &mut $engine.transactions,
             bridges: &mut $engine.bridges,
+            sites: &$engine.sites,
         }
     };
 }

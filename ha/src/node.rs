@@ -262,7 +262,12 @@ impl Node {
             }
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
-            Input::Lock(name, state) => self.engine.set_lock_state(name, state),
+            Input::Lock(name, state) => {
+                self.engine.set_lock_state(name, state);
+                if self.activation.serves() {
+                    (self.engine).follow_locks(&mut effects.turn(now, &mut self.storage));
+                }
+            }
             Input::Reached(address, is_there) => {
                 let (membership, own) = self.membership();
                 membership.on_reachability(own, address, is_there, effects)

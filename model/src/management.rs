@@ -23,6 +23,10 @@ pub struct Caller {
 
 /// A kind of manageable resource.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[expect(
+    clippy::manual_non_exhaustive,
+    reason = "the hidden variant is a real one"
+)]
 pub enum Kind {
     /// The broker.
     Broker,
@@ -40,6 +44,9 @@ pub enum Kind {
     ClusterConnection,
     /// A broadcast group.
     BroadcastGroup,
+    /// A connection to another site.
+    #[doc(hidden)]
+    BrokerConnection,
 }
 
 /// A manageable resource.

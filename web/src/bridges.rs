@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state of the Core bridges and cluster bridges, for `/metrics`, the health report and the console.
 
-use std::sync::{Mutex, PoisonError};
-
 use hind_model::json::Json;
 use hind_model::management::{Fault, Kind, Row};
 
@@ -82,34 +80,6 @@ impl BridgeState {
             "connecting" | "node unknown" if has_messages => Some("bridge-disconnected"),
             _ => None,
         }
-    }
-}
-
-/// The alarms of the bridges as they were last sampled, for the health report, which must not wait for the node.
-#[derive(Debug, Default)]
-pub(crate) struct BridgeAlarms(Mutex<Vec<Json>>);
-
-impl BridgeAlarms {
-    const LISTED_MAX: usize = 100;
-
-    /// Asks the node. The reasons are left out, because the health report needs no login.
-    pub async fn sample(&self, management: Management<'_>) {
-        let bridges = BridgeState::all(management).await.unwrap_or_default();
-        let alarms = bridges.iter().filter_map(|bridge| {
-            Some(Json::object([
-                ("cause", bridge.alarm()?.into()),
-                ("bridge", bridge.text("name").into()),
-                ("messagesWaiting", bridge.count("messagesWaiting").into()),
-            ]))
-        });
-        let alarms = alarms.take(Self::LISTED_MAX).collect();
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = alarms;
-    }
-
-    /// The result of the last sample.
-    pub fn latest(&self) -> Vec<Json> {
-        let alarms = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        alarms.clone()
     }
 }
 

@@ -63,12 +63,12 @@ pub fn handle(probe: Probe, status: &Status) -> Response {
     report(probe, status, status.faults(), Vec::new())
 }
 
-/// As [`handle`], with the given faults. The alarms of `bridges` fail no probe, because their cause is in another broker.
+/// As [`handle`], with the given faults. The `alarms` of bridges and other sites fail no probe, because their cause is in another broker.
 pub(crate) fn report(
     probe: Probe,
     status: &Status,
     faults: Vec<Fault>,
-    bridges: Vec<Json>,
+    alarms: Vec<(&'static str, Json)>,
 ) -> Response {
     let passes = probe.passes(&faults);
     let shown = faults.into_iter().map(|fault| {
@@ -84,8 +84,7 @@ pub(crate) fn report(
         ("replica", replica.into()),
         ("faults", Json::List(shown.collect())),
     ];
-    let bridges = (!bridges.is_empty()).then_some(("bridges", Json::List(bridges)));
-    let report = Json::object(members.into_iter().chain(bridges));
+    let report = Json::object(members.into_iter().chain(alarms));
     let mut response = Response::new(format!("{report}\n").into());
     if !passes {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;

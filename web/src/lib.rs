@@ -4,8 +4,10 @@
 #![forbid(unsafe_code)]
 
 pub mod access;
+mod alarms;
 mod bridges;
 pub mod broker;
+mod broker_connections;
 pub mod console;
 mod cookies;
 pub mod health;

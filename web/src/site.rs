@@ -12,7 +12,7 @@ use http::header::STRICT_TRANSPORT_SECURITY;
 use http::{HeaderValue, Method, StatusCode};
 
 use crate::access::{Access, Guarded};
-use crate::bridges::BridgeAlarms;
+use crate::alarms::Alarms;
 use crate::broker::{Broker, Management};
 use crate::console::download::Downloads;
 use crate::console::{self, Console, Visit};
@@ -52,7 +52,7 @@ pub struct Site {
     strict_transport: Option<HeaderValue>,
     console: Console,
     downloads: Downloads,
-    bridge_alarms: BridgeAlarms,
+    alarms: Alarms,
 }
 
 impl std::fmt::Debug for Site {
@@ -88,7 +88,7 @@ impl Site {
             strict_transport: options.strict_transport.and_then(|it| it.try_into().ok()),
             console: Console::default(),
             downloads: Downloads::default(),
-            bridge_alarms: BridgeAlarms::default(),
+            alarms: Alarms::default(),
         }
     }
 
@@ -104,7 +104,7 @@ impl Site {
                 let status = self.monitor.status();
                 let faults = status.all_faults(&*self.monitor);
                 let probe = probe.with_query(request.uri().query());
-                health::report(probe, &status, faults, self.bridge_alarms.latest())
+                health::report(probe, &status, faults, self.alarms.latest())
             }
             Route::Metrics => self.metrics(request, arrival).await,
             Route::Root => self.root(),
@@ -126,7 +126,7 @@ impl Site {
         self.logins.expire(now);
         let caller = caller(Identity::default(), (Ipv4Addr::LOCALHOST, 0).into());
         self.console.sample(self.management(&caller)).await;
-        self.bridge_alarms.sample(self.management(&caller)).await;
+        self.alarms.sample(self.management(&caller)).await;
     }
 
     fn management<'a>(&'a self, caller: &'a Caller) -> Management<'a> {

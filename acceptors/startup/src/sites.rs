@@ -30,9 +30,14 @@ pub fn amqp(
         product: ("hind".to_owned(), assembly::version()),
         ..options.map_err(io::Error::other)?
     });
+    let is_restricted = dial
+        .parameters
+        .iter()
+        .any(|(key, _)| key == "saslMechanisms");
     let sasl = Sasl {
         exchanges: scram(dial)?,
         has_certificate,
+        allowed: is_restricted.then(|| options.mechanisms.clone()),
     };
     let seed = entropy::seed()?;
     Ok(outgoing::connection(dial, options, sasl, seed, now, out))

@@ -268,7 +268,7 @@ fn a_pair_is_made_by_properties_alone() {
 fn unknown_and_unsupported_properties_are_noted_and_ignored() {
     let loaded = changed(
         "",
-        "securityEnabld=false\naddressSettings.#.maxSizeByte=1\nAMQPConnections.m.uri=tcp://h:1",
+        "securityEnabld=false\naddressSettings.#.maxSizeByte=1\nconnectorServiceConfigurations.m.name=m",
     );
     let loaded = loaded.expect("a configuration");
     let notes: Vec<String> = loaded.notes.iter().map(ToString::to_string).collect();
@@ -279,7 +279,7 @@ fn unknown_and_unsupported_properties_are_noted_and_ignored() {
              did you mean securityEnabled?",
             "broker.properties:2: unknown property maxSizeByte in addressSettings.#.maxSizeByte has no effect: \
              did you mean maxSizeBytes?",
-            "broker.properties:3: <broker-connections> is not supported yet and has no effect"
+            "broker.properties:3: <connector-services> is not supported yet and has no effect"
         ]
     );
 }

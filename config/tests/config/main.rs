@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Integration tests of the configuration readers, in one binary.
 
+mod broker_connections;
 mod broker_properties;
 mod damaged_small_files;
 mod differential;

@@ -81,6 +81,8 @@ pub(crate) struct Bridge {
     pub queue: Arc<str>,
     pub target: Target,
     pub control: Control,
+    /// A connection to another site is to run whenever it holds its lock, if it has one.
+    pub is_enabled: bool,
     /// Why it is not connected.
     pub last_error: Option<String>,
     pub(super) due: Option<Instant>,
@@ -103,6 +105,7 @@ pub(crate) struct Bridge {
 impl Bridge {
     pub(super) fn new(name: Arc<str>, queue: Arc<str>, target: Target) -> Self {
         Self {
+            is_enabled: matches!(&target, Target::Site(it) if it.auto_start),
             name,
             queue,
             target,

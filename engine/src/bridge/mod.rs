@@ -10,6 +10,7 @@ mod link;
 mod log;
 mod scale_down;
 mod site;
+mod site_control;
 mod target;
 mod trouble;
 

@@ -46,6 +46,13 @@ impl Engine {
         Arc::clone(&self.sites.settings)
     }
 
+    /// Starts and stops the connections to other sites after [`Engine::set_lock_state`].
+    #[doc(hidden)]
+    pub fn follow_locks(&mut self, turn: &mut Turn<'_>) {
+        let holds = |name: &Arc<str>| self.management.holds_lock(name);
+        self.bridges.follow_locks(&mut router!(self), &holds, turn);
+    }
+
     /// Handles a report from the machine of an outgoing connection.
     pub(super) fn outgoing_report(
         &mut self,
@@ -93,5 +100,6 @@ impl Engine {
         self.bridges.deploy_all(&mut router!(self), wanted, turn);
         let wanted = &self.sites.settings;
         self.bridges.deploy_sites(&mut router!(self), wanted, turn);
+        self.follow_locks(turn);
     }
 }

@@ -8,7 +8,8 @@ use hind_model::management::declaration::{Class, classes};
 use super::handler::{Handler, Signatures, find, no_operation, operation, overload};
 use super::operation::{Attribute, Type};
 use super::{
-    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, queue,
+    acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
+    divert, queue,
 };
 
 fn signatures<T>(tables: &[&[Handler<T>]]) -> Vec<Signatures> {
@@ -46,6 +47,10 @@ fn handlers(kind: Kind) -> (Vec<Signatures>, Vec<&'static str>) {
         Kind::BroadcastGroup => (
             signatures(broadcast_group::OPERATIONS),
             getters(broadcast_group::ATTRIBUTES),
+        ),
+        Kind::BrokerConnection => (
+            signatures(broker_connection::OPERATIONS),
+            getters(broker_connection::ATTRIBUTES),
         ),
     }
 }
@@ -87,6 +92,7 @@ fn declarations_and_handlers_agree() {
         Kind::Bridge,
         Kind::ClusterConnection,
         Kind::BroadcastGroup,
+        Kind::BrokerConnection,
     ];
     assert_eq!(kinds.len(), classes().len());
     for kind in kinds {

@@ -6,11 +6,13 @@ use hind_model::json::Json;
 use hind_model::message::properties::INGRESS_TIMESTAMP;
 
 use super::operation::{Attribute, Look};
-use super::{bridge, cluster_connection};
+use super::{bridge, broker_connection, cluster_connection};
 use crate::address::registry::Address;
 use crate::bridge::Bridge;
 use crate::incident::{DeadReason, Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
+
+pub(super) const BROKER: &[Attribute<()>] = &[get("getSiteStates", broker_connection::states)];
 
 pub(super) const ADDRESS: &[Attribute<Address>] = &[
     get("isMetricsEnabled", |of| {

@@ -16,6 +16,7 @@ mod audit;
 mod bridge;
 mod broadcast_group;
 mod broker;
+mod broker_connection;
 mod bulk_operation;
 mod cluster_connection;
 pub(crate) mod details;
@@ -66,6 +67,7 @@ use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
 use crate::routing::deploy::Deployment;
 use crate::settings::ClusteredSettings;
+use crate::site::Sites;
 use crate::transaction::Transactions;
 use crate::turn::{Turn, Unit};
 use audit::{End, audit_end, audit_request};
@@ -153,6 +155,7 @@ pub(crate) struct Managed<'a> {
     pub deletions: &'a mut AddressDeletions,
     pub transactions: &'a mut Transactions,
     pub bridges: &'a mut Bridges,
+    pub sites: &'a Sites,
 }
 
 /// A request that has run and has not been answered yet.
@@ -315,7 +318,7 @@ impl Management {
             deletions: managed.deletions,
             transactions: managed.transactions,
             bridges: managed.bridges,
-
+            sites: managed.sites,
             turn,
             from,
             session,

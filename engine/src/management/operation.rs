@@ -19,6 +19,7 @@ use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
 use crate::routing::deploy::Deployment;
+use crate::site::Sites;
 use crate::transaction::Transactions;
 use crate::turn::Turn;
 
@@ -143,6 +144,7 @@ pub struct Call<'a, 't> {
 
     pub(super) transactions: &'a mut Transactions,
     pub(super) bridges: &'a mut Bridges,
+    pub(super) sites: &'a Sites,
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
@@ -176,6 +178,7 @@ impl Call<'_, '_> {
             management: self.management,
             router: &self.router,
             bridges: self.bridges,
+            sites: self.sites,
             flow: self.flow,
             transactions: self.transactions,
             cx: self.router.cx,
@@ -191,6 +194,7 @@ pub struct Look<'a, T: ?Sized> {
     pub(super) management: &'a Management,
     pub(super) router: &'a Router<'a>,
     pub(super) bridges: &'a Bridges,
+    pub(super) sites: &'a Sites,
     pub(super) flow: &'a FlowControl,
     pub(super) transactions: &'a Transactions,
     pub(super) cx: &'a Context,
@@ -205,6 +209,7 @@ impl<'a, T: ?Sized> Look<'a, T> {
             management: self.management,
             router: self.router,
             bridges: self.bridges,
+            sites: self.sites,
             flow: self.flow,
             transactions: self.transactions,
             cx: self.cx,

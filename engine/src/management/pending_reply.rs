@@ -62,6 +62,7 @@ impl Management {
             management: self,
             router: &managed.router,
             bridges: managed.bridges,
+            sites: managed.sites,
             flow: managed.flow,
             transactions: managed.transactions,
             cx: managed.router.cx,

@@ -11,7 +11,8 @@ use super::operation::{Attribute, Call, Lookup, Outcome, attribute};
 use super::query::is_view;
 use super::request::{Ask, Request};
 use super::{
-    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
+    acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
+    divert, metrics, queue,
 };
 use crate::address::registry::Address;
 use crate::bridge::BridgeId;
@@ -33,6 +34,7 @@ pub(super) enum Resource {
     ClusterConnection(usize),
     /// By its index among the broadcast groups.
     BroadcastGroup(usize),
+    BrokerConnection(BridgeId),
 }
 
 impl Resource {
@@ -64,6 +66,10 @@ impl Resource {
             "broadcastgroup" => {
                 let mut all = router.cx.settings.cluster.broadcast_groups.iter();
                 Self::BroadcastGroup(all.position(|it| it.name == name)?)
+            }
+            "brokerconnection" => {
+                let mut all = call.bridges.sites();
+                Self::BrokerConnection(all.find(|(_, it, _)| *it.name == *name)?.0)
             }
             _ => return None,
         })
@@ -140,6 +146,12 @@ impl Call<'_, '_> {
             Resource::BroadcastGroup(at) => {
                 self.run(Kind::BroadcastGroup, broadcast_group::OPERATIONS, at, call)
             }
+            Resource::BrokerConnection(id) => self.run(
+                Kind::BrokerConnection,
+                broker_connection::OPERATIONS,
+                id,
+                call,
+            ),
         };
         let asked = || {
             let read = self.read(resource, Lookup::Getter(name));
@@ -169,6 +181,7 @@ impl Call<'_, '_> {
         match resource {
             Resource::Broker => self
                 .value(broker::ATTRIBUTES, &(), asked)
+                .or_else(|| self.value(metrics::BROKER, &(), asked))
                 .or_else(|| self.configured(asked)),
             Resource::Address(id) => {
                 let address: &Address = state.addresses.get(id)?;
@@ -199,6 +212,9 @@ impl Call<'_, '_> {
             Resource::BroadcastGroup(place) => {
                 let groups = &self.router.cx.settings.cluster.broadcast_groups;
                 self.value(broadcast_group::ATTRIBUTES, groups.get(place)?, asked)
+            }
+            Resource::BrokerConnection(id) => {
+                self.value(broker_connection::ATTRIBUTES, self.bridges.get(id)?, asked)
             }
         }
     }

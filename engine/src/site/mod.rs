@@ -6,6 +6,7 @@
 mod demand;
 mod link;
 mod peer;
+mod view;
 
 use std::sync::Arc;
 
@@ -19,7 +20,9 @@ use crate::context::Context;
 use crate::routing::Router;
 use crate::turn::Turn;
 
+pub(crate) use link::{LinkState, Stage};
 pub(crate) use peer::Peer;
+pub(crate) use view::PolicyState;
 
 /// The other sites that are connected, whichever side has made the connection.
 #[derive(Debug, Default)]

@@ -31,10 +31,12 @@ pub(crate) struct Peer {
     connection: ConnectionId,
     /// The other site's node id.
     pub node: Option<Arc<str>>,
-    policies: Vec<Arc<Policy>>,
-    links: OrderedMap<LinkId, (Wanted, LinkState)>,
+    pub(super) policies: Vec<Arc<Policy>>,
+    /// For each policy, the messages that the targets of its links have stored.
+    pub(super) moved: Vec<u64>,
+    pub(super) links: OrderedMap<LinkId, (Wanted, LinkState)>,
     ids: OrderedMap<Wanted, LinkId>,
-    wanted_by: OrderedMap<Subject, Vec<LinkId>>,
+    pub(super) wanted_by: OrderedMap<Subject, Vec<LinkId>>,
     timers: OrderedSet<(Instant, LinkId)>,
     /// What the other site has asked for in vain.
     missing: OrderedSet<Resource>,
@@ -50,6 +52,7 @@ impl Peer {
             connection,
             node: None,
             policies: Vec::new(),
+            moved: Vec::new(),
             links: OrderedMap::new(),
             ids: OrderedMap::new(),
             wanted_by: OrderedMap::new(),
@@ -63,6 +66,7 @@ impl Peer {
 
     pub(super) fn adopt(&mut self, policy: Arc<Policy>) {
         self.policies.push(policy);
+        self.moved.push(0);
         self.rescan();
     }
 
@@ -217,7 +221,8 @@ impl Peer {
             }
             SiteCommand::Closed(id) => self.change(cx, id, LinkState::closed, turn),
             SiteCommand::Moved(id) => {
-                if let Some((_, state)) = self.links.get_mut(&id) {
+                if let Some((wanted, state)) = self.links.get_mut(&id) {
+                    self.moved[wanted.policy] += 1;
                     state.moved();
                 }
             }

@@ -87,6 +87,7 @@ impl Class {
             Kind::Bridge => "Bridge",
             Kind::ClusterConnection => "ClusterConnection",
             Kind::BroadcastGroup => "BroadcastGroup",
+            Kind::BrokerConnection => "BrokerConnection",
         };
         let class = classes().iter().find(|class| class.kind == kind);
         class.expect("members.txt has a section for each kind")

@@ -102,7 +102,12 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
             }
         },
         ("/node", "forget") => Some(forget_node(cx)),
-        ("/bridge", verb) => of_bridge(cx, verb),
+        ("/bridge", verb) => switch(cx, (Kind::Bridge, "bridge", "/bridges"), verb),
+        ("/broker-connection", verb @ ("start" | "stop")) => switch(
+            cx,
+            (Kind::BrokerConnection, "name", "/broker-connections"),
+            verb,
+        ),
         ("/divert", "delete") => Some(delete_divert(cx)),
         ("/user", "remove") => Some(remove_user(cx)),
         _ => of_client(cx),
@@ -259,21 +264,22 @@ fn forget_node(cx: &Context<'_>) -> Change {
     )
 }
 
-fn of_bridge(cx: &Context<'_>, verb: &str) -> Option<Change> {
+/// Starts or stops the resource that the parameter `key` names. `list` is the page of its kind.
+fn switch(cx: &Context<'_>, (kind, key, list): (Kind, &str, &str), verb: &str) -> Option<Change> {
     let verbs = [
         ("start", "Started"),
         ("stop", "Stopped"),
         ("resume", "Resumed"),
     ];
     let (operation, done) = verbs.into_iter().find(|(own, _)| *own == verb)?;
-    let bridge = Resource::new(Kind::Bridge, cx.parameters.get("bridge"));
-    let report = Report::Sentence(format!("{done} {}.", text::name(&bridge.name)));
+    let resource = Resource::new(kind, cx.parameters.get(key));
+    let report = Report::Sentence(format!("{done} {}.", text::name(&resource.name)));
     Some(Change::new(
-        bridge,
+        resource,
         operation,
         Vec::new(),
         report,
-        origin(cx, "/bridges"),
+        origin(cx, list),
     ))
 }
 

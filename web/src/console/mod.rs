@@ -8,6 +8,7 @@ mod addresses;
 mod assets;
 mod body;
 mod bridges;
+mod broker_connections;
 mod change;
 mod chart;
 mod clients;
@@ -203,7 +204,10 @@ async fn get(cx: &Context<'_>) -> Result<Page, Fault> {
     }
     match content(cx).await {
         Ok(page) => Ok(Page {
-            alarm: bridges::alarm(cx).await,
+            alarm: match bridges::alarm(cx).await {
+                None => broker_connections::alarm(cx).await,
+                alarm => alarm,
+            },
             ..page
         }),
         Err(fault) if fault.cause == Cause::Passive => Ok(overview::inactive(cx)),
@@ -231,6 +235,7 @@ async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
         "/producers" => clients::PRODUCERS.page(cx).await,
         "/mqtt" => clients::MQTT_SESSIONS.page(cx).await,
         "/bridges" => bridges::page(cx).await,
+        broker_connections::PATH => broker_connections::page(cx).await,
         "/diverts" => diverts::page(cx).await,
         "/settings" => settings::page(cx).await,
         "/users" => users::page(cx).await,

@@ -13,8 +13,9 @@ use super::record::Record;
 use super::table::{Cell, Heading, Table};
 use super::topology::{Neighbours, Topology};
 use super::widget::{Columns, Facts, Html, Link, Notice, Tile, Tiles};
-use super::{findings, sampler, text};
+use super::{broker_connections, findings, sampler, text};
 use crate::bridges::BridgeState;
+use crate::broker_connections::SiteState;
 use crate::status::{AcceptorState, Replica, Role, Status};
 
 const ATTRIBUTES: &[&str] = &["QueueCount", "ConnectionCount", "TotalConsumerCount"];
@@ -51,6 +52,10 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     page.add(&Charts::new(cx, &series, BROKER_SPAN));
     let bridges = BridgeState::all(cx.management).await.unwrap_or_default();
     add_topology(cx, &mut page, &bridges);
+    let sites = SiteState::all(cx.management).await.unwrap_or_default();
+    let link = Link::new("Show all", cx.plain_url(broker_connections::PATH));
+    page.parts
+        .extend(Neighbours::sites(&sites, link).as_ref().map(Html::of));
     // The topology shows the nodes that are connected.
     if let Some(nodes) = absent_nodes(cx).await.ok().filter(|it| !it.rows.is_empty()) {
         page.add(&nodes);

@@ -29,6 +29,7 @@ const SECTIONS: [&[(&str, &str, char)]; 4] = [
     ],
     &[
         ("/bridges", "Bridges", 'b'),
+        ("/broker-connections", "Broker connections", 'k'),
         ("/diverts", "Diverts", 'v'),
         ("/settings", "Address settings", 'e'),
         ("/users", "Users and roles", 'u'),

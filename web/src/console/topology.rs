@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The diagram of this broker, its peer and their arbiter, and the grids of the cluster's nodes and the bridges.
+//! The diagram of this broker, its peer and their arbiter, and the grids of the cluster's nodes, the bridges and other sites.
 
 use askama::Template;
 
 use super::widget::Link;
-use super::{bridges, text};
+use super::{bridges, broker_connections, text};
 use crate::bridges::BridgeState;
+use crate::broker_connections::SiteState;
 use crate::status::{Pair, Replica, Role, Status};
 
 /// The boxes of one grid.
@@ -120,6 +121,19 @@ impl Neighbours {
             )
         });
         Self::new("Bridges", "connected", nodes.collect(), Some(link))
+    }
+
+    /// The connections to other sites. `None` if there are none.
+    pub fn sites(all: &[SiteState], link: Link) -> Option<Self> {
+        let nodes = all.iter().map(|it| {
+            let detail = match it.faulty_links() {
+                0 => text::counted(it.sum(&["attached", "idle"]), "link"),
+                count => text::counted(count, "faulty link"),
+            };
+            let (title, tone) = (broker_connections::title(it), broker_connections::tone(it));
+            node(&title, it.text("state"), &detail, tone)
+        });
+        Self::new("Other sites", "working", nodes.collect(), Some(link))
     }
 
     fn new(

@@ -8,7 +8,7 @@ use hind_model::management::{Kind, Resource};
 use super::object_name::{ObjectName, has_wildcard, quote, unquote};
 
 /// Every kind of resource.
-pub(crate) const KINDS: [Kind; 8] = [
+pub(crate) const KINDS: [Kind; 9] = [
     Kind::Broker,
     Kind::Acceptor,
     Kind::Address,
@@ -17,6 +17,7 @@ pub(crate) const KINDS: [Kind; 8] = [
     Kind::Bridge,
     Kind::ClusterConnection,
     Kind::BroadcastGroup,
+    Kind::BrokerConnection,
 ];
 
 /// The attributes whose values are part of an MBean's name. Reading them all, in this order, needs no role, because every
@@ -30,7 +31,8 @@ pub(crate) fn naming_attributes(kind: Kind) -> &'static [&'static str] {
         | Kind::Acceptor
         | Kind::Bridge
         | Kind::ClusterConnection
-        | Kind::BroadcastGroup => &[],
+        | Kind::BroadcastGroup
+        | Kind::BrokerConnection => &[],
     }
 }
 
@@ -75,6 +77,7 @@ impl Names {
             Kind::Bridge => keys.extend(component("bridges")),
             Kind::ClusterConnection => keys.extend(component("cluster-connections")),
             Kind::BroadcastGroup => keys.extend(component("broadcast-groups")),
+            Kind::BrokerConnection => keys.extend(component("broker-connections")),
             Kind::Address => keys.extend(under(name)),
             Kind::Queue => keys.extend(under(value(0)).into_iter().chain([
                 ("subcomponent", "queues".into()),
@@ -100,9 +103,11 @@ impl Names {
     pub(crate) fn only_match(pattern: &ObjectName, kind: Kind) -> Option<Resource> {
         let key = match kind {
             Kind::Broker => return Some(Resource::broker()),
-            Kind::Acceptor | Kind::Bridge | Kind::ClusterConnection | Kind::BroadcastGroup => {
-                "name"
-            }
+            Kind::Acceptor
+            | Kind::Bridge
+            | Kind::ClusterConnection
+            | Kind::BroadcastGroup
+            | Kind::BrokerConnection => "name",
             Kind::Address => "address",
             Kind::Queue => "queue",
             Kind::Divert => "divert",

@@ -119,4 +119,34 @@ pub(super) const BRIDGE: &[Column] = &[
     column("artemis_bridge_waiting_messages", "messagesWaiting", "Messages on the queue of the bridge"),
     column("artemis_bridge_sent_messages_total", "messagesSent", "Messages that the bridge has sent, including repeated ones"),
     column("artemis_bridge_acknowledged_messages_total", "messagesAcknowledged", "Messages that the other broker has confirmed"),
+    column("artemis_bridge_blocked", "blocked", "1 if the bridge is connected and its target grants no credit or confirms nothing"),
+    column("artemis_bridge_refused", "refused", "1 if the target refuses the login, the address or the next message of the bridge"),
+];
+
+/// Of a connection that this broker makes to another site.
+#[rustfmt::skip]
+pub(super) const SITE: &[Column] = &[
+    column("artemis_broker_connection_up", "", "1 if the broker connection is connected"),
+    column("artemis_broker_connection_wanted", "", "0 if an operator or its lock coordinator has stopped the broker connection"),
+];
+
+const fn links(stage: &'static str) -> Column {
+    column(
+        "artemis_broker_connection_links",
+        stage,
+        "Links of a policy",
+    )
+}
+
+/// Their attributes are members of a [policy](crate::broker_connections::SiteState::policies).
+#[rustfmt::skip]
+pub(super) const SITE_POLICY: &[Column] = &[
+    links("attaching").labelled(r#",stage="attaching""#),
+    links("attached").labelled(r#",stage="attached""#),
+    links("idle").labelled(r#",stage="idle""#),
+    links("closing").labelled(r#",stage="closing""#),
+    links("failed").labelled(r#",stage="failed""#),
+    links("given up").labelled(r#",stage="given_up""#),
+    column("artemis_broker_connection_refused_links", "refused", "Links of a policy whose target has refused the last message"),
+    column("artemis_broker_connection_messages_total", "messages", "Messages that a policy has moved since its connection was made"),
 ];

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The values of one scrape, copied from the node, and their text.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use super::families::{self, Column};
 use super::text::{Label, Text, push_labels};
 use crate::bridges::BridgeState;
 use crate::broker::Management;
+use crate::broker_connections::{self, SiteState};
 
 /// The size at which a piece of the text ends.
 const PIECE: usize = 128 * 1024;
@@ -19,7 +21,7 @@ const ABSENT: u64 = u64::MAX;
 /// `enable-metrics` of the address settings.
 const ENABLED: &str = "MetricsEnabled";
 
-/// The values of the broker, its addresses, queues and bridges.
+/// The values of the broker, its addresses, queues, bridges and broker connections.
 #[derive(Debug, Default)]
 pub(super) struct Table(Vec<Section>);
 
@@ -67,10 +69,13 @@ impl Table {
         management.for_each(Kind::Queue, &attributes, visit).await?;
         let bridges = BridgeState::all(management).await?;
         let bridges = (!bridges.is_empty()).then(|| bridge_section(&bridges, broker));
+        let sites = SiteState::all(management).await?;
+        let sites = [site_section(&sites, broker), policy_section(&sites, broker)];
         Ok(Self(
             [own, addresses, queues]
                 .into_iter()
                 .chain(bridges)
+                .chain(sites.into_iter().filter(|it| !it.labels.is_empty()))
                 .collect(),
         ))
     }
@@ -96,6 +101,49 @@ fn bridge_section(bridges: &[BridgeState], broker: &str) -> Section {
                 member => bridge.count(member).into(),
             });
         section.push(&labels, &Vec::from_iter(values));
+    }
+    section
+}
+
+fn site_section(sites: &[SiteState], broker: &str) -> Section {
+    let mut section = Section::new(families::SITE);
+    for site in sites.iter().filter(|it| !it.is_accepted()) {
+        let state = site.text("state");
+        let values = [
+            state == "connected",
+            !matches!(state, "stopped" | "waiting for lock"),
+        ];
+        let labels = [("broker", broker), ("connection", site.text("name"))];
+        section.push(&labels, &values.map(|it| u64::from(it).into()));
+    }
+    section
+}
+
+/// An address policy and a queue policy may have one name, and a site may connect twice. Prometheus takes each series once.
+fn policy_section(sites: &[SiteState], broker: &str) -> Section {
+    let mut sums = BTreeMap::new();
+    for site in sites {
+        for policy in site.policies() {
+            let label = |name| (name, broker_connections::text(policy, name));
+            let labels = [
+                ("broker", broker),
+                ("connection", site.text("name")),
+                label("direction"),
+                label("group"),
+                label("kind"),
+                label("policy"),
+            ];
+            let sums = sums
+                .entry(labels)
+                .or_insert([0; families::SITE_POLICY.len()]);
+            for (sum, column) in sums.iter_mut().zip(families::SITE_POLICY) {
+                *sum += broker_connections::count(policy, column.attribute);
+            }
+        }
+    }
+    let mut section = Section::new(families::SITE_POLICY);
+    for (labels, sums) in sums {
+        section.push(&labels, &sums.map(Json::from));
     }
     section
 }

@@ -24,6 +24,7 @@
 //! | `HIND53xx` | network check |
 //! | `HIND54xx` | bridges |
 //! | `HIND55xx` | scale-down |
+//! | `HIND57xx` | connections to other sites |
 //!
 //! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
 
@@ -82,6 +83,7 @@ pub(crate) mod scale_down;
 pub mod security;
 #[doc(hidden)]
 pub mod server;
+pub(crate) mod sites;
 #[doc(hidden)]
 pub mod web;
 
@@ -106,6 +108,7 @@ pub const SUBJECTS: &[Subject] = &[
     network_check::SUBJECT,
     bridges::SUBJECT,
     scale_down::SUBJECT,
+    sites::SUBJECT,
 ];
 
 /// The entries about one part of the broker.

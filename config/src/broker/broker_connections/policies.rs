@@ -62,7 +62,9 @@ impl Policies {
                 "bridge" => PolicyKind::Bridge,
                 "federation" => PolicyKind::Federation,
                 _ => {
-                    policies.plain(name, index, element, findings);
+                    let earlier = connection.children[..index].iter();
+                    let earlier = earlier.filter(|it| it.name == element.name).count();
+                    policies.plain(name, earlier, element, findings);
                     continue;
                 }
             };
@@ -78,7 +80,7 @@ impl Policies {
         policies
     }
 
-    /// Adds a `<sender>`, a `<receiver>` or both halves of a `<peer>`.
+    /// Adds a `<sender>`, a `<receiver>` or both halves of a `<peer>`. `index` counts the elements of its kind.
     fn plain(
         &mut self,
         connection: &str,

@@ -64,6 +64,11 @@ impl Management {
         self.locks.insert(name, state);
     }
 
+    /// Whether this broker holds a lock.
+    pub(crate) fn holds_lock(&self, name: &Arc<str>) -> bool {
+        self.lock_state(name) == LockState::Locked
+    }
+
     /// The last reported state of a lock.
     pub(in crate::management) fn lock_state(&self, name: &Arc<str>) -> LockState {
         let locks = &self.locks;

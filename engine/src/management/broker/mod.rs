@@ -42,6 +42,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     matches::OPERATIONS,
     diverts::OPERATIONS,
     bridges::OPERATIONS,
+    super::broker_connection::OF_BROKER,
     locks::OPERATIONS,
     instance::OPERATIONS,
     message_counters::OPERATIONS,

@@ -55,8 +55,6 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         }
         Ok(Json::Null)
     }),
-    // Hind has no broker connections.
-    operation("listBrokerConnections", |_, (), _| Ok("[]".into())),
     // Page counters are always exact.
     operation("rebuildPageCounters", |_, (), _| Ok(Json::Null)),
     operation("listDivertNames", |call, (), _| {

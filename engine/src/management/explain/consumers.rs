@@ -6,7 +6,7 @@ use hind_model::id::ConnectionId;
 
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
-use super::{STUCK_AFTER, Subject, forwarding, holders};
+use super::{STUCK_AFTER, Subject, forwarding, holders, sites};
 use crate::consumer_key::ConsumerKey;
 use crate::queue::consumer::Consumer;
 use crate::queue::{Entry, Queue};
@@ -28,7 +28,7 @@ enum Obstacle<'a> {
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     paused(of, report);
-    if forwarding::check_bridges(of, report) {
+    if forwarding::check_bridges(of, report) || sites::check_outgoing(of, report) {
         return;
     }
     if of.queue.consumers().is_empty() && !forwarding::check_remote_consumers(of, report) {

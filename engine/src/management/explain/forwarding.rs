@@ -10,7 +10,7 @@ use super::consumers::HEAD;
 use super::report::Report;
 use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject};
-use crate::bridge::{Bridge, Control, Target};
+use crate::bridge::{Bridge, Control, Target, Trouble};
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::member::Member;
 use crate::cluster::outbound::routing_name;
@@ -54,6 +54,19 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
     };
     let error = bridge.last_error.as_deref().map(excerpt);
     let error = error.map_or_else(String::new, |it| format!(" Last error: {it}"));
+    let trouble = bridge.trouble(of.cx, of.wall);
+    // A passive broker refuses the cluster bridge to its node, which matters only when messages wait.
+    if let Some(Trouble::Refused(reason)) = trouble
+        && (of.messages > 0 || !matches!(bridge.target, Target::Member(_)))
+    {
+        let text = format!(
+            "{subject} reaches its target, which refuses it. Last error: {}",
+            excerpt(reason)
+        );
+        let remedy = "Correct the bridge's credentials or forwarding address, or the target's permissions or address settings.";
+        report.add("bridge-refused", text, remedy);
+        return true;
+    }
     match (bridge.control, bridge.connected_to()) {
         (Control::Stopped | Control::Removed, _) => {
             report.add("bridge-stopped", format!("{subject} is stopped."), restart)
@@ -71,10 +84,12 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
             let text = format!("{subject} is not connected.{error}");
             report.add("bridge-disconnected", text, repair);
         }
+        (Control::Started, Some(_)) if trouble.is_none() => return false,
         (Control::Started, Some(address)) => {
-            let Some(held) = held_by(of, bridge) else {
-                return false;
-            };
+            let own = of
+                .consumers()
+                .find(|(key, _)| Some(key.0) == bridge.connection());
+            let held = own.map_or(0, |(_, it)| it.unsettled.len());
             let text = format!(
                 "{subject} is connected to {address}, which grants no credit or confirms nothing. The bridge holds {}.",
                 counted(held, "message")
@@ -85,16 +100,6 @@ fn check_bridge(of: Subject<'_>, bridge: &Bridge, report: &mut Report) -> bool {
         }
     }
     true
-}
-
-/// The unconfirmed messages of a bridge that makes no progress; `None` if it does.
-fn held_by(of: Subject<'_>, bridge: &Bridge) -> Option<usize> {
-    let (_, consumer) = of
-        .consumers()
-        .find(|(key, _)| Some(key.0) == bridge.connection())?;
-    let is_starved = of.queue.ready_len() > 0 && of.is_stuck(consumer);
-    let held = consumer.unsettled.len();
-    (is_starved || held > 0 && of.is_idle(consumer)).then_some(held)
 }
 
 fn gone_for_good(of: Subject<'_>) -> String {

@@ -255,6 +255,7 @@ impl Inquiry {
             .findings
             .retain(|it| it.cause != "missing" || nodes.is_empty());
         merged.sort();
+        merged.merge_lost_nodes();
         merged.omitted += merged.findings.len().saturating_sub(LISTED_MAX) as u64;
         merged.findings.truncate(LISTED_MAX);
         let mut json = merged.to_json();

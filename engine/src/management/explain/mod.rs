@@ -15,6 +15,7 @@ pub(super) mod permissions;
 mod producers;
 mod report;
 pub(super) mod similar;
+mod sites;
 mod survey;
 mod waiting;
 pub(super) mod wording;
@@ -203,6 +204,7 @@ impl<'a> Subject<'a> {
     fn check(self, report: &mut Report) {
         similar::check(self, report);
         consumers::check(self, report);
+        sites::check_incoming(self, report);
         waiting::check(self, report);
         holders::check_absent(self, report);
         producers::check(self, report);
@@ -212,6 +214,24 @@ impl<'a> Subject<'a> {
     /// The queues of the address, including this one.
     fn siblings(&self) -> impl Iterator<Item = &'a Queue> + use<'a> {
         self.queues_of(self.address)
+    }
+
+    /// Whether address settings name the queue's address as a dead-letter or expiry address.
+    fn is_for_dead_letters(&self) -> bool {
+        let (own, name) = (&self.address.settings, Some(&**self.queue.address_name()));
+        let others = self
+            .cx
+            .settings
+            .address_settings
+            .values()
+            .take(self.examined_max());
+        let others = others
+            .flat_map(|it| [&it.dead_letter_address, &it.expiry_address])
+            .flatten();
+        let mut named = [&own.dead_letter_address, &own.expiry_address]
+            .into_iter()
+            .chain(others);
+        named.any(|it| it.as_deref() == name)
     }
 
     /// The queue as a management resource.
@@ -239,7 +259,9 @@ pub(super) fn state_of(look: Look<'_, Queue>) -> &'static str {
     }
     let is_abandoned = report.has("no-consumer") && !report.has("session-offline");
     let rates = of.management.rates.of(of.queue).unwrap_or_default();
-    if report.has_class(Class::Stuck) || is_abandoned && !of.holds_by_design() {
+    if report.has_class(Class::Stuck)
+        || is_abandoned && !of.holds_by_design() && !of.is_for_dead_letters()
+    {
         "stuck"
     } else if of.address.paging.active && of.messages > 0 {
         "paging"

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The findings of an explanation, and their JSON form, which also passes between nodes.
 
+use std::cmp::Reverse;
+
 use hind_model::json::Json;
+use hind_model::ordered::OrderedSet;
 
 use super::cause::{Class, rank};
+use crate::settings::store_and_forward::INFIX;
 
 /// The result of `explainQueue` or `explainBroker`.
 #[derive(Debug, Default)]
@@ -28,11 +32,32 @@ pub(super) struct Finding {
     /// What a finding about the broker concerns.
     pub queue: Option<String>,
     pub address: Option<String>,
+    /// The messages on that queue.
+    pub messages: Option<u64>,
     /// The node id, in a cluster.
     pub node: Option<String>,
 }
 
+/// The place of a finding about the broker; the lowest is the most severe.
+pub(super) type Severity = (Class, bool, usize, Reverse<u64>);
+
 impl Finding {
+    /// Within a class, an empty queue comes last. The faults of bridges and links are ordered by the messages that they hold up.
+    pub fn severity(&self) -> Severity {
+        let is_forwarding = ["bridge-", "link-", "node-"]
+            .iter()
+            .any(|it| self.cause.starts_with(it));
+        let shared = rank("bridge-stopped").filter(|_| is_forwarding);
+        let place = shared.map_or_else(|| self.rank(), |it| it.0);
+        let is_idle = self.class() == Class::Stuck && self.messages == Some(0);
+        (
+            self.class(),
+            is_idle,
+            place,
+            Reverse(self.messages.unwrap_or(0)),
+        )
+    }
+
     /// Its place in the order of causes.
     pub fn rank(&self) -> usize {
         rank(&self.cause).map_or(0, |it| it.0)
@@ -52,6 +77,7 @@ impl Finding {
         if names_subject {
             members.push(("queue", self.queue.as_deref().into()));
             members.push(("address", self.address.as_deref().into()));
+            members.extend(self.messages.map(|it| ("messageCount", it.into())));
         }
         members.extend(self.node.as_deref().map(|it| ("node", text(it))));
         Json::object(members)
@@ -65,6 +91,9 @@ impl Finding {
             remedy: text("remedy")?,
             queue: text("queue"),
             address: text("address"),
+            messages: json
+                .get("messageCount")
+                .and_then(|it| it.as_number()?.try_into().ok()),
             node: None,
         })
     }
@@ -107,9 +136,22 @@ impl Report {
 
     /// Puts the root causes of a queue first, or the most severe findings about the broker.
     pub fn sort(&mut self) {
-        let is_survey = self.asked.is_none();
-        let key = |it: &Finding| (is_survey.then(|| it.class()), it.rank());
-        self.findings.sort_by_cached_key(key);
+        match self.asked {
+            Some(_) => self.findings.sort_by_cached_key(Finding::rank),
+            None => self.findings.sort_by_cached_key(Finding::severity),
+        }
+    }
+
+    /// Every node has a store-and-forward queue of the same name for a node that is down. Of the empty ones, keeps only the
+    /// first, and that only if no other holds messages. The findings are sorted.
+    pub fn merge_lost_nodes(&mut self) {
+        let mut seen = OrderedSet::new();
+        self.findings.retain(|it| match &it.queue {
+            Some(queue) if it.cause.starts_with("bridge-") && queue.contains(INFIX) => {
+                seen.insert(queue.clone()) || it.messages != Some(0)
+            }
+            _ => true,
+        });
     }
 
     pub fn to_json(&self) -> Json {

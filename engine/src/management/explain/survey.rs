@@ -1,15 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `explainBroker`: all that needs attention. Every queue and address gets a quick look, and the most severe a full one.
 
-use std::cmp::Reverse;
-
 use hind_model::id::{AddressId, QueueId};
 use hind_model::ordered::OrderedMap;
 
 use super::cause::Class;
-use super::report::{Finding, Report};
+use super::report::{Finding, Report, Severity};
 use super::wording::excerpt;
-use super::{QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, waiting};
+use super::{QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, sites, waiting};
 use crate::cluster::outbound::is_announced;
 use crate::settings::store_and_forward::is_store_and_forward;
 
@@ -22,7 +20,7 @@ pub(super) struct Survey {
     /// The last queue or address that has had its quick look; `None` when all have.
     last: Option<Item>,
     /// The most severe of those with a finding.
-    suspects: OrderedMap<(Class, usize, Reverse<u64>, Item), ()>,
+    suspects: OrderedMap<(Severity, Item), ()>,
     report: Report,
 }
 
@@ -64,6 +62,7 @@ impl Survey {
                 producers::check_disk(of, None, &mut report);
                 permissions::check_recent(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
+                sites::check_connections(of, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);
                 return (units, Some(report));
             }
@@ -75,12 +74,7 @@ impl Survey {
         let Some(finding) = item.finding(of.quick()) else {
             return;
         };
-        let messages = match item {
-            Item::Queue(id) => of.cx.state.message_count(id),
-            Item::Address(_) => 0,
-        };
-        let suspect = (finding.class(), finding.rank(), Reverse(messages), item);
-        self.suspects.insert(suspect, ());
+        self.suspects.insert((finding.severity(), item), ());
         if self.suspects.len() > LISTED_MAX {
             self.suspects.pop_last();
             self.report.omitted += 1;
@@ -124,6 +118,9 @@ impl Item {
         let name = |it: &str| (it.len() <= NAME_MAX).then(|| it.to_owned());
         let mut finding = findings.min_by_key(Finding::rank)?;
         finding.queue = queue.and_then(|it| name(it));
+        if let Self::Queue(id) = self {
+            finding.messages = Some(state.message_count(id));
+        }
         finding.address = name(&address.record.name);
         if let (Some(long), None) = (queue, &finding.queue) {
             finding.text = format!("Queue {}: {}", excerpt(long), finding.text);

@@ -246,6 +246,7 @@ fn message_name(resource: &api::Resource) -> String {
         Kind::Bridge => "bridge",
         Kind::ClusterConnection => "clusterconnection",
         Kind::BroadcastGroup => "broadcastgroup",
+        Kind::BrokerConnection => "brokerconnection",
     };
     format!("{kind}.{}", resource.name)
 }

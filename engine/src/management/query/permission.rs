@@ -104,6 +104,7 @@ fn component(kind: Kind) -> &'static str {
         Kind::Bridge => "bridges",
         Kind::ClusterConnection => "cluster-connections",
         Kind::BroadcastGroup => "broadcast-groups",
+        Kind::BrokerConnection => "broker-connections",
         Kind::Divert => "divert",
     }
 }

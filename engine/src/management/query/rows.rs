@@ -15,7 +15,8 @@ use crate::management::handler::Handler;
 use crate::management::operation::{Attribute, Call, Lookup, attribute};
 use crate::management::resource::Resource;
 use crate::management::{
-    acceptor, address, bridge, broadcast_group, broker, cluster_connection, divert, metrics, queue,
+    acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
+    divert, metrics, queue,
 };
 use crate::queue::Queue;
 
@@ -138,7 +139,11 @@ impl Call<'_, '_> {
                 .map(|it| (it.getter, Source::Other))?,
             Kind::BroadcastGroup => attribute(broadcast_group::ATTRIBUTES, asked)
                 .map(|it| (it.getter, Source::Other))?,
-            Kind::Broker => match attribute(broker::ATTRIBUTES, asked) {
+            Kind::BrokerConnection => attribute(broker_connection::ATTRIBUTES, asked)
+                .map(|it| (it.getter, Source::Other))?,
+            Kind::Broker => match attribute(broker::ATTRIBUTES, asked)
+                .or_else(|| attribute(metrics::BROKER, asked))
+            {
                 Some(found) => (found.getter, Source::Other),
                 None => {
                     let (getter, _) = self.read(Resource::Broker, asked)?;
@@ -184,6 +189,12 @@ impl Call<'_, '_> {
             Kind::Bridge => {
                 let all = self.bridges.configured();
                 Vec::from_iter(all.map(|(id, it, _)| (Arc::clone(&it.name), Resource::Bridge(id))))
+            }
+            Kind::BrokerConnection => {
+                let all = self.bridges.sites();
+                Vec::from_iter(
+                    all.map(|(id, it, _)| (Arc::clone(&it.name), Resource::BrokerConnection(id))),
+                )
             }
             Kind::ClusterConnection => {
                 let names = cx

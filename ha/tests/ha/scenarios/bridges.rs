@@ -91,7 +91,7 @@ fn clustered(direct_only: bool) -> Broker {
 
 impl Broker {
     /// The engine's requests, up to this many ms from now.
-    fn bridge_requests(&mut self, millis: u64) -> Vec<Request> {
+    pub(crate) fn bridge_requests(&mut self, millis: u64) -> Vec<Request> {
         self.pass(millis);
         let requests = self.host_commands.drain(..).filter_map(|it| match it {
             HostCommand::Outgoing(request) => Some(request),
@@ -124,11 +124,11 @@ impl Broker {
         (0..attempts).map(refuse).collect()
     }
 
-    fn report_to_bridge(&mut self, connection: u64, dial: &Dial, report: Report) {
+    pub(crate) fn report_to_bridge(&mut self, connection: u64, dial: &Dial, report: Report) {
         self.ask(connection, Command::Outgoing(dial.id, Box::new(report)));
     }
 
-    fn open_bridge(&mut self, connection: u64, dial: &Dial) {
+    pub(crate) fn open_bridge(&mut self, connection: u64, dial: &Dial) {
         let facts = ConnectionFacts {
             protocol: ConnectionFacts::OUTGOING,
             ..ConnectionFacts::default()
@@ -163,7 +163,7 @@ impl Broker {
         self.told(connection).split_off(1)
     }
 
-    fn cut_bridge(&mut self, connection: u64, dial: &Dial) {
+    pub(crate) fn cut_bridge(&mut self, connection: u64, dial: &Dial) {
         self.input(Input::Disconnected(ConnectionId(connection)));
         self.input(Input::OutgoingEnded(dial.id, "reset".to_owned()));
     }
@@ -230,7 +230,7 @@ fn a_bridge_is_a_consumer_but_no_client_and_a_lost_link_counts_no_attempt() {
     broker.settle(8, 1, 1, Outcome::Accepted);
     let metrics = r#"[{"messagesPendingAcknowledgement":4,"messagesAcknowledged":1}]"#;
     assert_eq!(broker.attribute("bridge.b", "metrics"), metrics);
-    broker.pass(2_000);
+    broker.pass(5_000);
     assert!(broker.is_explained_by("q", "bridge-blocked"));
 
     broker.input(Input::Disconnected(ConnectionId(1)));

@@ -16,6 +16,8 @@ pub struct Sasl {
     pub exchanges: Vec<Box<dyn ClientExchange>>,
     /// The TLS connection has a client certificate, so EXTERNAL can be used.
     pub has_certificate: bool,
+    /// `saslMechanisms`: no other mechanism is used. `None`: any is.
+    pub allowed: Option<Vec<String>>,
 }
 
 /// One login.
@@ -81,7 +83,10 @@ impl Login {
     }
 
     /// The mechanism, by Artemis's preference, and its initial response.
-    fn choose(&mut self, offered: &[&str]) -> Result<(String, Vec<u8>), String> {
+    fn choose(&mut self, all: &[&str]) -> Result<(String, Vec<u8>), String> {
+        let allowed = self.sasl.allowed.as_ref();
+        let is_allowed = |name: &&str| allowed.is_none_or(|list| list.iter().any(|it| it == name));
+        let offered = Vec::from_iter(all.iter().copied().filter(is_allowed));
         self.chosen = Some(None);
         if self.sasl.has_certificate && offered.contains(&"EXTERNAL") {
             return Ok(("EXTERNAL".to_owned(), Vec::new()));
@@ -112,8 +117,8 @@ impl Login {
         match offered.contains(&"ANONYMOUS") {
             true => Ok(("ANONYMOUS".to_owned(), Vec::new())),
             false => Err(format!(
-                "none of the server's SASL mechanisms ({}) fits; set user and password, or a client certificate",
-                excerpt(&offered.join(", "))
+                "none of the server's SASL mechanisms ({}) fits; check user, password, saslMechanisms and the client certificate",
+                excerpt(&all.join(", "))
             )),
         }
     }

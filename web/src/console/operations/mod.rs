@@ -15,7 +15,7 @@ use super::widget::{Choices, Link, Tag};
 use super::{addresses, queues, text};
 
 /// Each kind with its word in links, and its label.
-const KINDS: [(Kind, &str, &str); 8] = [
+const KINDS: [(Kind, &str, &str); 9] = [
     (Kind::Broker, "", "Broker"),
     (Kind::Acceptor, "acceptor", "Acceptors"),
     (Kind::Bridge, "bridge", "Bridges"),
@@ -25,6 +25,11 @@ const KINDS: [(Kind, &str, &str); 8] = [
         "Cluster connections",
     ),
     (Kind::BroadcastGroup, "broadcast-group", "Broadcast groups"),
+    (
+        Kind::BrokerConnection,
+        "broker-connection",
+        "Broker connections",
+    ),
     (Kind::Divert, "divert", "Diverts"),
     (Kind::Address, "address", "Addresses"),
     (Kind::Queue, "queue", "Queues"),

@@ -101,6 +101,7 @@ const STAGES: &[(&str, Stage)] = &[
     ("open-transaction", On(PLAIN, DEFAULTS, |it| { it.transaction(1, 1, TransactionCommand::BeginUntimed(SESSION)); it.send_in(1, message("q", "x"), Some(Anycast), Some(TransactionId(1))); })),
     ("prepared-transaction", On(PLAIN, DEFAULTS, Broker::prepare_for_q)),
     ("bridge-disconnected", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); it.refuse_bridge(0, 1); })),
+    ("bridge-refused", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); for millis in [0, 2_000] { let dial = it.bridge_dial(millis); it.open_bridge(BRIDGE + millis, &dial); it.cut_bridge(BRIDGE + millis, &dial); } })),
     ("bridge-stopped", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); it.call(Resource::new(Kind::Bridge, "b"), "stop", "[]") })),
     ("bridge-paused", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); it.call(Resource::new(Kind::Bridge, "b"), "pause", "[]") })),
     ("bridge-blocked", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); let dial = it.bridge_dial(0); it.establish_bridge(BRIDGE, &dial, "far"); })),
@@ -269,7 +270,7 @@ fn start(count: usize, configure: Configure) -> Nodes {
 }
 
 /// The reports of the nodes that can know the cause.
-fn reports(stage: Stage, is_of_link: bool, dice: &mut crate::Dice) -> Vec<Json> {
+fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) -> Vec<Json> {
     let (count, configure) = match stage {
         Alone(stage) => return vec![stage().explanation(r#"["q"]"#)],
         On(_, configure, _) => (1 + dice.below(2), configure),
@@ -311,7 +312,13 @@ fn reports(stage: Stage, is_of_link: bool, dice: &mut crate::Dice) -> Vec<Json> 
         Alone(_) => unreachable!("returned above"),
     }
     nodes.exchange();
-    nodes.pass(2_000 + dice.below(5_000) as u64);
+    // A bridge counts as blocked later than a consumer counts as stuck.
+    let least = if cause == "bridge-blocked" {
+        5_000
+    } else {
+        2_000
+    };
+    nodes.pass(least + dice.below(5_000) as u64);
     let asked = match nodes[first].queue_len("c.q") {
         Some(_) => r#"["c.q"]"#,
         None => r#"["q"]"#,
@@ -331,7 +338,7 @@ fn a_random_cause_is_named_first_on_every_node_for_all_seeds() {
     // Consecutive seeds take the stages in turn, so that each has its share.
     for mut dice in crate::seeds(stages.len() as u64 * crate::seed_count(4, 40)) {
         let ((cause, stage), is_of_link) = stages[dice.0 as usize % stages.len()];
-        let reports = reports(*stage, is_of_link, &mut dice);
+        let reports = reports(cause, *stage, is_of_link, &mut dice);
         for report in &reports {
             assert_eq!(
                 members(report, "cause").first().map(|it| &**it),

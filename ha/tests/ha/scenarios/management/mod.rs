@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Requests to management and what comes back, as recorded between the `artemis` command line 2.44.0 and Artemis 2.44.0.
 
+mod broker_connections;
 mod causes;
 mod cli;
 mod clients;

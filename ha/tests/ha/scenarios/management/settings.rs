@@ -209,10 +209,11 @@ fn with_message_rbac_every_method_needs_view_or_edit() {
 #[test]
 fn an_unsupported_operation_is_refused_with_its_reason() {
     let mut broker = Broker::managed(Settings::default());
-    let refused = broker.of_broker("stopBrokerConnection", r#"["b"]"#);
+    let refused = broker.of_broker("destroyConnectorService", r#"["b"]"#);
     assert!(
-        refused
-            .starts_with("![\"AMQ229069: no operation stopBrokerConnection/1: broker connections"),
+        refused.starts_with(
+            "![\"AMQ229069: no operation destroyConnectorService/1: connector services"
+        ),
         "{refused}"
     );
 }

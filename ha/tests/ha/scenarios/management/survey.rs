@@ -7,22 +7,22 @@ use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
 use hind_model::command::{Credit, Settling};
 use hind_model::json::Json;
-use hind_model::management::{Answer, Resource};
+use hind_model::management::{Answer, Kind, Resource};
 use hind_model::message::Message;
 
 use super::causes::members;
 use super::queries::{invoke, queue};
 use crate::scenarios::broker::*;
-use crate::scenarios::cluster::nodes::Nodes;
+use crate::scenarios::cluster::nodes::{Nodes, connector};
 
 impl Broker {
-    fn json_of(&mut self, operation: &str, parameters: &str) -> Json {
+    pub(super) fn json_of(&mut self, operation: &str, parameters: &str) -> Json {
         let text = self.query_value(invoke(Resource::broker(), operation, parameters));
         Json::parse(&text.to_word()).expect("JSON")
     }
 
     /// These columns of each row of `listQueueStates`.
-    fn states(&mut self, options: &str, columns: &[&str]) -> Vec<String> {
+    pub(super) fn states(&mut self, options: &str, columns: &[&str]) -> Vec<String> {
         let parameters = Json::List(vec![options.into(), 1.into(), 50.into()]);
         let list = self.json_of("listQueueStates", &parameters.to_string());
         let Some(Json::List(rows)) = list.get("data") else {
@@ -33,7 +33,7 @@ impl Broker {
         Vec::from_iter(rows.iter().map(|row| cells(row).join(" ")))
     }
 
-    fn produce_for(&mut self, address: &str, count: usize) {
+    pub(super) fn produce_for(&mut self, address: &str, count: usize) {
         for _ in 0..count {
             self.send(1, message(address, "x"), Some(Anycast));
         }
@@ -177,4 +177,45 @@ fn every_node_lists_what_needs_attention_on_all_nodes() {
         let report = nodes.inquire(node, "explainBroker", "[]");
         assert_eq!(members(&report, "queue"), ["b", "a"], "{report}");
     }
+}
+
+#[test]
+fn a_dead_letter_or_expiry_queue_with_messages_is_not_stuck() {
+    let settings = AddressSettingsOverrides {
+        dead_letter_address: Some(Some("dead".to_owned())),
+        expiry_address: Some(Some("expired".to_owned())),
+        ..AddressSettingsOverrides::default()
+    };
+    let mut broker = Broker::with(&[("orders", settings)]);
+    broker.connect(1, "a");
+    for address in ["dead", "expired", "orders"] {
+        broker.produce_for(address, 1);
+    }
+    let expected = ["dead idle", "expired idle", "orders stuck"];
+    assert_eq!(broker.states("{}", &["name", "state"]), expected);
+}
+
+#[test]
+fn a_lost_node_is_listed_once_and_after_the_bridges_that_hold_messages() {
+    let mut nodes = Nodes::with(3, |_, settings| {
+        settings.cluster.connectors = vec![connector(9)]
+    });
+    for (name, count) in [("few", 1), ("many", 3)] {
+        nodes[1].produce_for(name, count);
+        let bridge =
+            format!(r#"{{"name":"{name}","queue-name":"{name}","static-connectors":["n9"]}}"#);
+        let parameters = Json::List(vec![bridge.into()]).to_string();
+        nodes[1].call(Resource::broker(), "createBridge", &parameters);
+    }
+    nodes[1].call(Resource::new(Kind::Bridge, "few"), "stop", "[]");
+    nodes.exchange();
+    nodes.isolate(2);
+    let report = nodes.inquire(0, "explainBroker", "[]");
+    let causes = [
+        "bridge-disconnected",
+        "bridge-stopped",
+        "bridge-disconnected",
+    ];
+    assert_eq!(members(&report, "cause"), causes, "{report}");
+    assert_eq!(members(&report, "messageCount"), ["3", "1", "0"]);
 }

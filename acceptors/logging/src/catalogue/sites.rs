@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about the connections to other sites, and their links.
+
+subject! {
+    "Connections to other sites";
+
+    GIVEN_UP = AMQ111001, Warn,
+        meaning: "An AMQP broker connection has used up `reconnect-attempts`. Messages for the other site stay here.",
+        action: "Remove the cause, and call `startBrokerConnection`.";
+    RETRYING = AMQ111002, Info,
+        meaning: "An AMQP broker connection cannot connect or log in. It retries, and logs each reason once.";
+    CONNECTED = AMQ111003, Info,
+        meaning: "An AMQP broker connection is connected.";
+    LOST = HIND5701, Warn,
+        meaning: "A connection to another site has broken. Unconfirmed messages are sent again after it reconnects.",
+        action: "If it does not reconnect, check the other broker and the network.";
+    LINK_FAILED = HIND5702, Warn,
+        meaning: "A link to or from another site was refused or closed. It is attached again, as `maxLinkRecoveryAttempts` allows.",
+        action: "Create the address or queue at the other site, or grant the connection's user the permissions there.";
+    MESSAGE_REFUSED = HIND5703, Warn,
+        meaning: "The target of a link has refused a message. It stays at its source, and is tried again.",
+        action: "Make room at the target, or correct its address settings or permissions.";
+    TOO_MANY_LINKS = HIND5704, Warn,
+        meaning: "The policies of a connection select more addresses, queues and selectors than it may have links.",
+        action: "Narrow the policies, or spread them over several connections.";
+    CORE_RETRYING = HIND5705, Warn,
+        meaning: "A Core federation cannot connect or log in. It retries, and logs each reason once.",
+        action: "Check the other broker, the connector and the federation's credentials.";
+    CORE_GIVEN_UP = HIND5706, Warn,
+        meaning: "A Core federation has used up its attempts to connect.",
+        action: "Remove the cause, and call `startBrokerConnection`.";
+}

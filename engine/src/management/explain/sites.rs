@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Why messages do not move to or from another site.
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::site::{Direction, Policy, PolicyKind, Scope};
+
+use super::report::Report;
+use super::wording::{counted, excerpt};
+use super::{Scene, Subject};
+use crate::bridge::{Bridge, Control};
+use crate::cluster::outbound::is_announced;
+use crate::context::site_watch::Subject as Watched;
+use crate::management::broker_connection::Site;
+use crate::site::{LinkState, Stage};
+
+/// The start of the name of a mirror's queue, which its connection's name follows.
+const MIRROR_QUEUE: &str = "$ACTIVEMQ_ARTEMIS_MIRROR_";
+/// The start of the name of a queue that collects an address's messages for a bridge.
+const BRIDGE_QUEUE: &str = "amqp-bridge-";
+
+/// Reports why the queue's messages do not leave for another site. Returns whether that explains the queue.
+pub(super) fn check_outgoing(of: Subject<'_>, report: &mut Report) -> bool {
+    // Local consumers take the messages meanwhile.
+    let is_consumed = of.consumers().any(|(key, _)| !of.cx.is_outgoing(key.0));
+    let mut found = Report::default();
+    for site in Site::all(of.look).take(of.examined_max()) {
+        check_links(of, site, Direction::To, &mut found);
+        if let Some(bridge) = site.bridge
+            && of.messages > 0
+            && let Some((_, text, remedy)) = outage(of.scene, bridge)
+            && uses(of, bridge, Direction::To)
+        {
+            let text = format!(
+                "The queue holds {} for another site. {text}",
+                counted(of.messages, "message")
+            );
+            found.add("link-down", text, remedy);
+        }
+    }
+    let explains = !is_consumed && !found.findings.is_empty();
+    for it in found.findings {
+        report.add_if(explains, &it.cause, it.text, it.remedy);
+    }
+    explains
+}
+
+/// Reports why messages of other sites do not reach the queue.
+pub(super) fn check_incoming(of: Subject<'_>, report: &mut Report) {
+    for site in Site::all(of.look).take(of.examined_max()) {
+        check_links(of, site, Direction::From, report);
+        if let Some(bridge) = site.bridge.filter(|_| !of.is_quick)
+            && let Some((cause, text, remedy)) = outage(of.scene, bridge)
+            && uses(of, bridge, Direction::From)
+        {
+            report.add(
+                cause,
+                format!("The queue gets no messages from another site. {text}"),
+                remedy,
+            );
+        }
+    }
+}
+
+/// Reports each connection that is down, unless an operator or its lock has stopped it.
+pub(super) fn check_connections(of: Scene<'_>, report: &mut Report) {
+    let sites = of.bridges.sites().take(of.examined_max());
+    let outages = sites.filter_map(|(_, bridge, _)| outage(of, bridge));
+    for (cause, text, remedy) in outages.filter(|it| it.0 == "site-disconnected") {
+        report.add(cause, text, remedy);
+    }
+}
+
+/// The cause, text and remedy for a connection that is not connected.
+fn outage(of: Scene<'_>, bridge: &Bridge) -> Option<(&'static str, String, String)> {
+    let subject = || format!("The broker connection {}", excerpt(&bridge.name));
+    let start = || (of.shell).manage("broker", "startBrokerConnection", &[(&bridge.name).into()]);
+    let error = || {
+        let error = bridge.last_error.as_deref().map(excerpt);
+        error.map_or_else(String::new, |it| format!(" Last error: {it}"))
+    };
+    Some(match (bridge.control, bridge.connected_to()) {
+        (Control::Started, Some(_)) => return None,
+        (Control::Started, None) => (
+            "site-disconnected",
+            format!("{} is not connected.{}", subject(), error()),
+            "Start the other broker, or correct the connection's URI or credentials.".to_owned(),
+        ),
+        (Control::GivenUp, _) => (
+            "site-disconnected",
+            format!(
+                "{} has used up its attempts to connect.{}",
+                subject(),
+                error()
+            ),
+            start(),
+        ),
+        _ if bridge.awaits_lock() => (
+            "site-stopped",
+            format!("{} waits for the lock of its coordinator.", subject()),
+            "Use the broker that holds the lock, or stop its lock coordinator.".to_owned(),
+        ),
+        _ => (
+            "site-stopped",
+            format!("{} is stopped.", subject()),
+            start(),
+        ),
+    })
+}
+
+/// Whether the connection would have a link of the queue in this direction.
+fn uses(of: Subject<'_>, bridge: &Bridge, direction: Direction) -> bool {
+    let (queue, settings) = (of.queue, &of.cx.settings);
+    let Some(connection) = bridge.site() else {
+        return false;
+    };
+    if let Some(name) = queue.name().strip_prefix(MIRROR_QUEUE) {
+        return direction == Direction::To && *name == *connection.name;
+    }
+    let selects = |policy: &Policy| {
+        let name = match (policy.scope, direction) {
+            (Scope::Queue, _) => Some(&**queue.name()),
+            (Scope::Address, Direction::From) if queue.routing() == RoutingType::Multicast => None,
+            (Scope::Address, Direction::To) if is_queue_of(policy, queue.name()) => None,
+            (Scope::Address, _) => return false,
+        };
+        policy.direction == direction
+            && policy.selects(&settings.wildcard, queue.address_name(), name)
+    };
+    is_announced(settings, queue.address_name()) && connection.policies.iter().any(|it| selects(it))
+}
+
+/// Whether the queue collects the messages of an address for this policy.
+fn is_queue_of(policy: &Policy, queue: &str) -> bool {
+    let group = queue.strip_prefix(BRIDGE_QUEUE);
+    policy.kind == PolicyKind::Bridge && group.is_some_and(|it| it.starts_with(&*policy.group))
+}
+
+/// Reports the first link of the queue that has failed or is refused.
+fn check_links(of: Subject<'_>, site: Site<'_>, direction: Direction, report: &mut Report) {
+    let Some(peer) = site.peer else {
+        return;
+    };
+    let of_address = peer.links_of(Watched::Address(of.queue.address_id()));
+    let of_address = of_address
+        .filter(|it| direction == Direction::From || is_queue_of(&it.link.policy, of.queue.name()));
+    let links = peer
+        .links_of(Watched::Queue(of.queue.id()))
+        .chain(of_address);
+    let mut links = links
+        .take(of.examined_max())
+        .filter(|it| it.link.policy.direction == direction);
+    if let Some(state) = links.find(|it| it.has_failed() || it.is_refused()) {
+        report_link(site, state, report);
+    }
+}
+
+fn report_link(site: Site<'_>, state: &LinkState, report: &mut Report) {
+    let policy = &state.link.policy;
+    let (way, target) = match policy.direction {
+        Direction::To => ("to", "the other site"),
+        Direction::From => ("from", "this broker"),
+    };
+    let connection = match site.bridge {
+        Some(_) => "broker connection",
+        None => "the connection of node",
+    };
+    let subject = format!(
+        "The link {way} another site (policy {} on {connection} {})",
+        excerpt(&policy.name),
+        excerpt(site.name)
+    );
+    let error = excerpt(state.error.as_deref().unwrap_or_default());
+    if state.is_refused() {
+        let text = format!("{subject} is attached, but {target} refuses its messages: {error}");
+        let remedy =
+            format!("Make room at {target}, or correct its address settings or permissions.");
+        return report.add("link-refused", text, remedy);
+    }
+    let (what, then) = match state.stage {
+        Stage::GivenUp => (
+            "has used up its attempts",
+            " Then stop and start the connection.",
+        ),
+        _ => ("has failed, and is retried", ""),
+    };
+    let remedy = "Create the address or queue at the other site, or give the connection's user the permissions there.";
+    report.add(
+        "link-failed",
+        format!("{subject} {what}: {error}"),
+        format!("{remedy}{then}"),
+    );
+}
