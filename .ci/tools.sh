@@ -14,7 +14,7 @@ artemis_version=2.44.0
 artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
 
 export CARGO_TERM_COLOR=never PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
-export NODE_PATH="$cache/node/node_modules" HIND_INTEROP_TARGET_DIR="$cache/interop-target" PATH="$PATH:/usr/sbin"
+export NODE_PATH="$cache/node/node_modules" HIND_INTEROP_TARGET_DIR="$cache/interop-target" PATH="$PATH:/usr/sbin:$cache/rabbitmq/prefix/lib/rabbitmq/sbin"
 
 # cached NAME KEY COMMAND…: fills the cache's folder NAME by `COMMAND… FOLDER`, unless it was filled with the same KEY.
 cached() {
@@ -101,6 +101,12 @@ install_mdbook() {
     cached mdbook "$package" make_conda_prefix "$package"
 }
 
+install_rabbitmq() {
+    local package=rabbitmq-server=4
+    needs micromamba
+    cached rabbitmq "$package" make_conda_prefix "$package"
+}
+
 # Unoptimised, which builds in a fraction of the time, except for the rpm's checksums.
 build_packagers() {
     local optimised=("--config=profile.dev.package."{keccak,sha2,sha3}.opt-level=3)
@@ -128,6 +134,7 @@ install_tools() {
     required "install: Node.js" install_node
     required "install: Java" install_java
     required "install: packaging tools" install_packaging
+    required "install: RabbitMQ" install_rabbitmq
     required "install: mdBook" install_mdbook
 }
 
