@@ -2,7 +2,8 @@
 //! The connections that this broker has made to others. They consume like clients, but appear in no count, list,
 //! notification or audit line.
 
-use hind_model::id::ConnectionId;
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::site::FEDERATION_NAME;
 
 use super::Context;
 use crate::queue::consumer::Consumer;
@@ -44,6 +45,16 @@ impl Context {
     /// Whether it is outgoing, and not to another site. The consumers of such a connection are not announced.
     pub(crate) fn is_core_bridge(&self, id: ConnectionId) -> bool {
         self.is_outgoing(id) && !self.sites.dialled.contains(&id)
+    }
+
+    /// Whether the session belongs to a federation, or to a connection that this broker has made to another site.
+    pub(crate) fn is_site(&self, id: ConnectionId, session: SessionId) -> bool {
+        let session = self
+            .clients
+            .get(id)
+            .and_then(|it| it.sessions.get(&session));
+        self.sites.dialled.contains(&id)
+            || session.is_some_and(|it| it.metadata.contains_key(FEDERATION_NAME))
     }
 
     /// The connections that this broker has accepted, from `first` on.

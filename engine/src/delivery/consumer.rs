@@ -7,7 +7,6 @@ use hind_model::command::{ConsumerOpen, Outcome, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
-use hind_model::site::FEDERATION_NAME;
 
 use super::Consumers;
 use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_subscription};
@@ -268,7 +267,7 @@ pub(crate) fn close_consumer(
     if !router.cx.is_core_bridge(key.0) {
         router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
     }
-    let outcome = if failed && !is_bridge && !is_federated(router.cx, key.0, &consumer) {
+    let outcome = if failed && !is_bridge && !router.cx.is_site(key.0, consumer.session) {
         Outcome::Failed
     } else {
         Outcome::Released
@@ -282,11 +281,6 @@ pub(crate) fn close_consumer(
         outcome,
         turn,
     );
-}
-
-fn is_federated(cx: &Context, client: ConnectionId, consumer: &Consumer) -> bool {
-    let session = (cx.clients.get(client)).and_then(|it| it.sessions.get(&consumer.session));
-    session.is_some_and(|it| it.metadata.contains_key(FEDERATION_NAME))
 }
 
 /// Applies `outcome` to the unsettled messages of a consumer that will not resume. If it was the last one, the queue

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
@@ -28,12 +29,16 @@ pub(super) fn has_validated_user(
 /// any values that the producer set.
 pub(crate) fn stamp(
     cx: &Context,
-    message: Arc<Message>,
+    mut message: Arc<Message>,
     from: ConnectionId,
     session: SessionId,
     target: Target,
     wall: u64,
 ) -> Arc<Message> {
+    if target.queue.is_some() && cx.is_site(from, session) {
+        // The link has named the queue. Consumers must see the address that the producer has used.
+        Arc::make_mut(&mut message).address = split_fqqn(&message.address).0.into();
+    }
     let address = cx.state.addresses.get(target.address);
     let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
     stamp_with(cx, message, from, session, arrival.then_some(wall))

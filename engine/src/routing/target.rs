@@ -92,6 +92,11 @@ impl Router<'_> {
             asked => asked,
         };
         if let Some(queue) = queue {
+            if let Some(target) = wildcard_target(self.cx, address, queue)
+                && self.cx.is_site(from, session)
+            {
+                return Ok(target);
+            }
             self.queue_by_fqqn(from, session, name, routing, "", turn)?;
             let target = queue_target(&self.cx.state, address, queue);
             return target.ok_or_else(|| Refusal::QueueMissing(name.clone()));
@@ -198,6 +203,13 @@ pub(super) fn queue_target(state: &State, address: &str, queue: &str) -> Option<
     let queue = queue.filter(|queue| **queue.address_name() == *address)?;
     let (address, queue) = (queue.address_id(), Some(queue.id()));
     Some(Target { address, queue })
+}
+
+/// The queue of that name, if it is on a wildcard address that matches `address`.
+fn wildcard_target(cx: &Context, address: &str, queue: &str) -> Option<Target> {
+    let pattern = cx.state.queues.named(queue)?.address_name();
+    let is_within = **pattern != *address && cx.settings.wildcard.matches(pattern, address);
+    is_within.then(|| queue_target(&cx.state, pattern, queue))?
 }
 
 /// Whether a local or remote queue, a wildcard queue or a divert is bound to the name, which need not be an address.

@@ -167,6 +167,7 @@ impl Peer {
             id,
             policy,
             local: wanted.local.clone(),
+            wildcard: Some(cx.settings.wildcard).filter(|it| it.is_wildcard(&wanted.local.address)),
             routing: wanted.routing,
             selector: Arc::clone(&wanted.selector),
             priority: wanted.priority,

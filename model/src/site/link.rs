@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::{BrokerConnection, Policy};
+use crate::address::name::{QUALIFIER, WildcardSyntax, split_fqqn};
 use crate::address::routing_type::RoutingType;
 use crate::id::{SessionId, Ticket};
 
@@ -30,11 +31,27 @@ pub struct Link {
     pub policy: Arc<Policy>,
     /// The local end.
     pub local: Resource,
+    /// Set if the local address has wildcards. Each message then keeps its own address, and goes to the local queue alone.
+    pub wildcard: Option<WildcardSyntax>,
     pub routing: RoutingType,
     /// The consumer's selector, without the condition for `max-hops`; empty if it has none.
     pub selector: Arc<str>,
     /// The consumer's priority, if the link states one.
     pub priority: Option<i32>,
+}
+
+impl Link {
+    /// Where a message with the address `own` is sent that arrives on a link with a [`wildcard`](Self::wildcard).
+    pub fn destination_within(&self, own: &str) -> Option<Arc<str>> {
+        let (syntax, queue) = (self.wildcard?, self.local.queue.as_ref()?);
+        let (pattern, own) = (&*self.local.address, split_fqqn(own).0);
+        let address = if syntax.matches(pattern, own) {
+            own
+        } else {
+            pattern
+        };
+        Some(format!("{address}{QUALIFIER}{queue}").into())
+    }
 }
 
 /// What the engine asks of the machine. Each `Attach` ends with one `Failed` or `Closed`, unless the connection ends first.

@@ -90,6 +90,8 @@ impl Annotations {
 pub(crate) enum Target {
     /// The node that the link's target names.
     Node(Node),
+    /// The address of each message, or else this node: the queue of a wildcard address.
+    Within(Node),
     /// An anonymous relay: the `to` field of each message.
     Anonymous,
 }
@@ -164,6 +166,13 @@ fn addressed(
 ) -> Result<(Message, Option<RoutingType>), InvalidMessage> {
     let (address, routing) = match target {
         Target::Node(node) => (Arc::clone(&node.address), node.routing),
+        Target::Within(node) => {
+            let own = named(sections, known, options).map(|(address, _)| address);
+            (
+                own.unwrap_or_else(|| Arc::clone(&node.address)),
+                node.routing,
+            )
+        }
         Target::Anonymous => {
             named(sections, known, options).ok_or(InvalidMessage::MissingAddress)?
         }

@@ -117,6 +117,7 @@ fn address((message, routing): &mut Untunnelled, target: &Target) -> Result<(), 
             message.address = Arc::clone(&node.address);
             *routing = node.routing.or(*routing);
         }
+        Target::Within(node) => *routing = node.routing,
         Target::Anonymous if message.address.is_empty() => {
             return Err(InvalidMessage::MissingAddress);
         }

@@ -304,7 +304,7 @@ impl Receiver {
         self.awaits_capacity = true;
         let address = match (self.full.take(), &self.target) {
             (Some(full), _) => full,
-            (None, Target::Node(node)) => Arc::clone(&node.address),
+            (None, Target::Node(node) | Target::Within(node)) => Arc::clone(&node.address),
             // An anonymous relay has no address to wait for.
             (None, Target::Anonymous) => Arc::from(""),
         };

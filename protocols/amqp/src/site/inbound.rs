@@ -67,6 +67,9 @@ impl Inbound {
     /// Adds to a message what the policy asks for.
     pub fn stamp(&self, message: &mut Arc<Message>, cx: &Context<'_>) {
         let policy = &self.link.policy;
+        if let Some(destination) = self.link.destination_within(&message.address) {
+            Arc::make_mut(message).address = destination;
+        }
         if policy.scope == Scope::Address {
             let message = Arc::make_mut(message);
             stamp::set_publisher(message, &cx.remote_open.container_id);

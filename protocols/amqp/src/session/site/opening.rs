@@ -227,8 +227,12 @@ impl Session {
                     routing: Some(link.routing),
                     priority: None,
                 };
+                let target = match link.wildcard.and(link.local.queue.as_ref()) {
+                    Some(_) => Target::Within(node),
+                    None => Target::Node(node),
+                };
                 let count = attach.initial_delivery_count.unwrap_or(0);
-                let mut receiver = Receiver::new(Target::Node(node), count);
+                let mut receiver = Receiver::new(target, count);
                 receiver.tunnel = agreed(&attach.desired_capabilities);
                 receiver.site = Some(Box::new(Inbound::new(link)));
                 Link::Receiver(Box::new(receiver))
