@@ -7,6 +7,7 @@ pub(crate) mod streamed;
 use bytes::{Bytes, BytesMut};
 use hind_model::command::Send;
 use hind_model::id::{SessionId, UploadId};
+use hind_model::message::Message;
 use hind_model::protocol::{Tunnelling, UploadWindow};
 
 use crate::context::Context;
@@ -65,7 +66,14 @@ impl Upload {
         };
         let window = UploadWindow::new(id);
         let ticket = Some(request.ticket());
-        cx.submit(window.begin(session, message, routing, ticket));
+        cx.submit(match target {
+            // The message's own address is not where it is stored.
+            Target::Within(node) => {
+                let probe = Message::new(node.address.clone(), message.kind, Bytes::new());
+                window.begin(session, &probe, routing, ticket)
+            }
+            _ => window.begin(session, message, routing, ticket),
+        });
         let mut upload = Box::new(Self {
             window,
             is_durable: message.durable,
