@@ -2,12 +2,13 @@
 """Two sites on loopback: `near` makes a broker connection to `far`."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any
 
+from support import qpid_proton
 from support.broker import PASSWORD, USER, Broker, Change, changes, core_settings, wait_until
-from support.stomp_py import Client, over_stomp
+from support.stomp_py import Client
 
 SECONDS = 30
 HEADERS = "org.apache.activemq.artemis.core.server.transformer.AddHeadersTransformer"
@@ -36,7 +37,7 @@ def connected(port: int, inside: str, *more: Change) -> Change:
 
 @dataclass(frozen=True)
 class Site:
-    """A broker of either kind, as a STOMP client sees it."""
+    """A broker of either kind, as its clients see it."""
 
     broker: Broker
 
@@ -56,9 +57,9 @@ class Site:
 
     def manage(self, resource: str, operation: str, *parameters: object) -> Any:
         """The result of an operation; `None` if it fails."""
-        with self.consumer("answers") as client:
-            succeeded, result = over_stomp(client, resource, _AMQ_OperationName=operation, parameters=list(parameters))
-        return result if succeeded else None
+        with qpid_proton.Client(self.broker) as client, suppress(AssertionError):
+            return client.manage(resource, operation, *parameters)
+        return None
 
     def count(self, queue: str) -> Any:
         return self.manage(f"queue.{queue}", "getMessageCount")

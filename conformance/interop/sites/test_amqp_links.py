@@ -29,8 +29,9 @@ POLICIES = f"""
   <bridge-from-address name="fa" use-durable-subscriptions="true"><include address-match="ba.in"/></bridge-from-address>
   <bridge-to-address name="ta" remote-address-prefix="far."><include address-match="ba.out"/></bridge-to-address>
   <bridge-from-queue name="fq" remote-address-suffix=".far"><include address-match="#" queue-match="bq.in"/></bridge-from-queue>
-  <bridge-to-queue name="tq" remote-address="inbox" filter="region = 'eu'"><include address-match="#" queue-match="bq.out"/>
-    <transformer><class-name>{HEADERS}</class-name><property key="via" value="tq"/></transformer></bridge-to-queue>
+  <bridge-to-queue name="tq" remote-address="inbox" filter="region = 'eu'">
+    <transformer><class-name>{HEADERS}</class-name><property key="via" value="tq"/></transformer>
+    <include address-match="#" queue-match="bq.out"/></bridge-to-queue>
   <bridge-to-queue name="full"><include address-match="#" queue-match="bq.full"/></bridge-to-queue>
   {IDLE}{QUICK}
 </bridge>"""

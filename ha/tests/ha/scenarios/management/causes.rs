@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hind_ha::ClusteredSettings as Settings;
-use hind_ha::input::{DiskUsage, Input, Operation};
+use hind_ha::input::{DiskUsage, Input};
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
 use hind_model::command::*;
@@ -51,7 +51,7 @@ const BRIDGE: u64 = 500;
 #[rustfmt::skip]
 const STAGES: &[(&str, Stage)] = &[
     ("standby", Alone(|| { let [_, backup] = Pair::start().brokers; backup })),
-    ("suspended", Alone(|| { let [mut primary, _] = Pair::start().brokers; primary.input(Input::Operator(Operation::Stop)); primary })),
+    ("suspended", Alone(failing_back)),
     ("min-in-sync", Alone(|| { let [primary, _] = min_in_sync::alone(pairs::settings).brokers; primary })),
     ("cluster-credentials", Alone(|| { let mut settings = clustered(0, Settings::default()); settings.cluster.user = None; super::explain::staged(Broker::come_up(settings), "") })),
     ("missing", On(None, DEFAULTS, |_| {})),
@@ -325,6 +325,29 @@ fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) 
     };
     let asked_nodes = (0..count).filter(|it| *it == first || !is_of_link);
     Vec::from_iter(asked_nodes.map(|node| nodes.inquire(node, "explainQueue", asked)))
+}
+
+/// A backup that has begun to hand over to its primary.
+fn failing_back() -> Broker {
+    let mut pair = Pair::with(|is_primary| {
+        let mut settings = pairs::settings(is_primary);
+        settings.pair.iter_mut().for_each(|it| it.allow_failback = true);
+        settings
+    });
+    pair.kill(0);
+    pair.pass(10_000);
+    pair.brokers[0].crash_and_come_up();
+    pair.revive(0);
+    for side in [0, 1].repeat(100) {
+        for request in std::mem::take(&mut pair.brokers[side].peers) {
+            pair.carry(side, request);
+        }
+        if !pair.brokers[1].node.is_running_jobs() {
+            break;
+        }
+    }
+    let [_, backup] = pair.brokers;
+    backup
 }
 
 #[test]
