@@ -135,7 +135,7 @@ def test_bridges_move_messages_to_and_from_rabbitmq(start_broker):
         hind = Site(start_broker(configure=connected(port["amqp"], bridge, addresses("out in"))))
         hind.send("out", *bodies)
         wait_until(lambda: "amqp:not-found" in hind.broker.log_text(), SECONDS, "the refusal of the link without a queue")
-        with Client(port["stomp"]) as client:
+        with Client(port["stomp"], version="1.0") as client:
             client.subscribe("/queue/out", ack="auto")
             assert client.bodies(len(bodies)) == bodies
             for body in bodies:

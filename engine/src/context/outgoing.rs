@@ -3,7 +3,7 @@
 //! notification or audit line.
 
 use hind_model::id::{ConnectionId, SessionId};
-use hind_model::site::FEDERATION_NAME;
+use hind_model::site::{BROKER_CONNECTION, FEDERATION_NAME};
 
 use super::Context;
 use crate::queue::consumer::Consumer;
@@ -55,6 +55,16 @@ impl Context {
             .and_then(|it| it.sessions.get(&session));
         self.sites.dialled.contains(&id)
             || session.is_some_and(|it| it.metadata.contains_key(FEDERATION_NAME))
+    }
+
+    /// Whether the session consumes for another site, whichever side has made the connection.
+    pub(crate) fn serves_site(&self, id: ConnectionId, session: SessionId) -> bool {
+        let found = self
+            .clients
+            .get(id)
+            .and_then(|it| it.sessions.get(&session));
+        self.is_site(id, session)
+            || found.is_some_and(|it| it.metadata.contains_key(BROKER_CONNECTION))
     }
 
     /// The connections that this broker has accepted, from `first` on.

@@ -267,7 +267,7 @@ pub(crate) fn close_consumer(
     if !router.cx.is_core_bridge(key.0) {
         router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
     }
-    let outcome = if failed && !is_bridge && !router.cx.is_site(key.0, consumer.session) {
+    let outcome = if failed && !is_bridge && !router.cx.serves_site(key.0, consumer.session) {
         Outcome::Failed
     } else {
         Outcome::Released

@@ -167,7 +167,9 @@ impl Router<'_> {
                 .retained()
                 .admit(&send.message, self.cx.settings.limits.retained_bytes)?;
         }
-        let duplicate = is_duplicate(&self.cx.state, &send.message);
+        // A link moves a queue's message, maybe back to the site that it was sent to, or once for each queue of its address.
+        let duplicate = is_duplicate(&self.cx.state, &send.message)
+            && !(target.queue.is_some() && self.cx.is_site(from, session));
         let verdict = match duplicate {
             true => Verdict::Drop,
             false => self.admit_send(flow, from, &send, target, turn)?,

@@ -11,6 +11,9 @@ use crate::id::{SessionId, Ticket};
 /// The key of the session metadata that marks the consumers of a federation.
 pub const FEDERATION_NAME: &str = "federation-name";
 
+/// The key of the session metadata that marks any session of another site's broker connection.
+pub const BROKER_CONNECTION: &str = "broker-connection";
+
 /// Identifies a link for as long as the engine wants it, also across its retries.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct LinkId(pub u64);

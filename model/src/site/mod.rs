@@ -12,7 +12,9 @@ mod stream;
 mod tuning;
 
 pub use connection::{BrokerConnection, Federation, Mirror, SiteSettings, SiteTask, Wire};
-pub use link::{FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder};
+pub use link::{
+    BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder,
+};
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
 pub use stream::{CoreStream, Downstream};
 pub use tuning::Tuning;

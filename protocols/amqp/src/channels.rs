@@ -11,7 +11,7 @@ use hind_model::id::SessionId;
 use hind_model::outgoing::OutgoingId;
 use hind_model::protocol::Outbound;
 use hind_model::security::user::Identity;
-use hind_model::site::SiteTask;
+use hind_model::site::{BROKER_CONNECTION, SiteTask};
 use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer};
@@ -111,6 +111,9 @@ impl Channels {
     fn add(&mut self, channel: u16, remote: u16, begin: &Begin<'_>, out: &mut Outbound) {
         let client_id = Arc::clone(&self.remote_open.container_id);
         let session = Session::begin(channel, begin, self.identity.clone(), client_id, out);
+        if let Some(name) = &self.remote_open.broker_connection {
+            session.mark(BROKER_CONNECTION, name, out);
+        }
         if usize::from(channel) == self.all.len() {
             self.all.push(None);
         }

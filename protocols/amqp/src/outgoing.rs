@@ -20,7 +20,7 @@ use crate::codec::{
 };
 use crate::connection::{Connection, State};
 use crate::context::write_frame;
-use crate::handshake::open::RemoteOpen;
+use crate::handshake::open::{CONNECTION_INFO, CONNECTION_NAME, RemoteOpen, SHARED_SUBSCRIPTIONS};
 use crate::idle_timeout::IdleTimeout;
 use crate::options::Options;
 use crate::session;
@@ -204,12 +204,12 @@ impl Handshake {
     fn open(&mut self, options: &Options, out: &mut Outbound) {
         put_header(ProtocolId::Amqp, out);
         let mut info = Entries::default();
-        info.text("connectionName", Value::String(&self.task.connection.name));
+        info.text(CONNECTION_NAME, Value::String(&self.task.connection.name));
         info.text("nodeId", Value::String(&self.task.node_id));
         let mut properties = Entries::default();
         properties.symbol("product", Value::String(&options.product.0));
         properties.symbol("version", Value::String(&options.product.1));
-        properties.symbol("broker-connection-info", Value::Map(info.map()));
+        properties.symbol(CONNECTION_INFO, Value::Map(info.map()));
         let idle = options.idle_time_out.map(|idle| idle.as_millis() / 2);
         let open = codec::Open {
             container_id: &self.task.node_id,
@@ -220,7 +220,7 @@ impl Handshake {
             outgoing_locales: Symbols::default(),
             incoming_locales: Symbols::default(),
             offered_capabilities: Symbols::default(),
-            desired_capabilities: Symbols(vec![crate::handshake::open::SHARED_SUBSCRIPTIONS]),
+            desired_capabilities: Symbols(vec![SHARED_SUBSCRIPTIONS]),
             properties: Some(properties.map()),
         };
         write_frame(0, &open, out.bytes.head());

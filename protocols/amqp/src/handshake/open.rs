@@ -16,6 +16,9 @@ use crate::options::Options;
 /// The capability by which a client asks to be the only connection of its container.
 const SOLE_CONNECTION: &str = "sole-connection-for-container";
 pub(crate) const SHARED_SUBSCRIPTIONS: &str = "SHARED-SUBS";
+/// The connection property of a broker connection, and the key of its name there.
+pub(crate) const CONNECTION_INFO: &str = "broker-connection-info";
+pub(crate) const CONNECTION_NAME: &str = "connectionName";
 /// The offered capabilities, in Artemis's order and spelling, which clients compare.
 const OFFERED: [&str; 4] = [
     SOLE_CONNECTION,
@@ -39,6 +42,8 @@ pub(crate) struct RemoteOpen {
     pub is_sole: bool,
     /// Its `product` is the Qpid JMS client.
     pub is_qpid_jms: bool,
+    /// The name of the broker connection, if the client is the broker of another site.
+    pub broker_connection: Option<Arc<str>>,
     /// A server offers shared subscriptions.
     pub has_shared_subscriptions: bool,
 }
@@ -60,7 +65,12 @@ impl RemoteOpen {
         }
         let idle = open.idle_time_out.filter(|millis| *millis > 0);
         let product = open.properties.and_then(|it| it.get("product"));
+        let name = match open.properties.and_then(|it| it.get(CONNECTION_INFO)) {
+            Some(Value::Map(info)) => info.get(CONNECTION_NAME),
+            _ => None,
+        };
         Ok(Self {
+            broker_connection: name.map(|it| crate::convert::text(&it).into()),
             is_qpid_jms: matches!(product, Some(Value::String("QpidJMS"))),
             has_shared_subscriptions: open.offered_capabilities.0.contains(&SHARED_SUBSCRIPTIONS),
             container_id: open.container_id.into(),

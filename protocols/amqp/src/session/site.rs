@@ -7,9 +7,10 @@ mod opening;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_model::command::Command;
+use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::outgoing::{Order, OutgoingId};
+use hind_model::protocol;
 use hind_model::site::{Link as SiteLink, LinkId, SiteCommand, SiteOrder, SiteTask};
 use hind_model::time::Instant;
 
@@ -50,6 +51,18 @@ impl Session {
 
     pub fn has_site(&self) -> bool {
         self.site.is_some()
+    }
+
+    /// Tells the engine what the session is for.
+    pub fn mark(&self, key: &str, value: &Arc<str>, out: &mut protocol::Outbound) {
+        let metadata = Metadata {
+            key: key.into(),
+            value: Arc::clone(value),
+            unique: false,
+            ticket: None,
+        };
+        let metadata = SessionCommand::Metadata(Box::new(metadata));
+        out.commands.push(Command::Session(self.id, metadata));
     }
 
     /// Begins the work of a connection that this broker has made.

@@ -21,6 +21,7 @@ use hind_model::command::{
 use hind_model::event::QueueFacts;
 use hind_model::id::{ConsumerId, DeliveryId, Ticket};
 use hind_model::message::{Kind, Message};
+use hind_model::site::SiteCommand;
 use hind_model::terminus::TerminusCommand;
 pub use hind_test_driver::WALL;
 
@@ -259,7 +260,9 @@ pub fn ticket(command: &Command) -> Option<Ticket> {
             _,
             TransactionCommand::Commit(ticket) | TransactionCommand::Rollback(ticket),
         ) => *ticket,
-        Command::Resource(_, _, ticket) => Some(*ticket),
+        Command::Resource(_, _, ticket) | Command::Site(SiteCommand::MaySend(_, _, ticket)) => {
+            Some(*ticket)
+        }
         _ => None,
     }
 }

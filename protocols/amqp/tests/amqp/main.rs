@@ -17,5 +17,6 @@ mod resuming;
 mod sasl;
 mod sessions;
 mod settlement;
+mod sites;
 mod transactions;
 mod transfers;

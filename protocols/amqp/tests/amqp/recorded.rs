@@ -16,7 +16,7 @@ const RECORDINGS: [&str; 4] = [
     include_str!("../data/recorded/rhea_3.0.5.frames"),
 ];
 
-fn bytes(digits: &str) -> Vec<u8> {
+pub fn bytes(digits: &str) -> Vec<u8> {
     let pairs = digits.as_bytes().chunks(2);
     let pairs = pairs.map(|pair| std::str::from_utf8(pair).expect("ASCII"));
     pairs

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_model::command::{Command, Metadata, SessionCommand};
+use hind_model::command::Command;
 use hind_model::event::Delivery;
 use hind_model::id::{DeliveryId, MessageId};
 use hind_model::message::Message;
@@ -82,16 +82,7 @@ impl Session {
     }
 
     fn begin_federation(&mut self, federation: Federation, cx: &mut Context<'_>) {
-        let metadata = Metadata {
-            key: FEDERATION_NAME.into(),
-            value: Arc::clone(&federation.name),
-            unique: false,
-            ticket: None,
-        };
-        cx.submit(Command::Session(
-            self.id,
-            SessionCommand::Metadata(Box::new(metadata)),
-        ));
+        self.mark(FEDERATION_NAME, &federation.name, cx.out);
         self.site.get_or_insert_default().federation = Some(federation);
     }
 
