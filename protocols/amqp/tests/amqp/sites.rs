@@ -473,7 +473,7 @@ fn mutated_frames_of_another_site_get_valid_answers_for_all_seeds() {
         .and_then(|it| it.parse().ok());
     let (original, mut adopted, mut closed) = (recorded(">"), 0, 0);
     for seed in chosen.map_or(0..3_000, |it| it..it + 1) {
-        println!("HIND_AMQP_SEED={seed}");
+        eprintln!("HIND_AMQP_SEED={seed}");
         let random = &mut Random::new(seed);
         let (mut driver, mut frames) = (Driver::new(), original.clone());
         mutate(&mut frames, random);
