@@ -122,6 +122,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The broker connection {{ $labels.connection }} on {{ $labels.instance }} is not connected. `hind why` names the cause."
+      - alert: HindMirrorLagging
+        expr: artemis_mirror_lag_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The target of the mirror {{ $labels.connection }} on {{ $labels.instance }} is more than a minute behind."
       - alert: HindQueueWithoutConsumer
         expr: delta(artemis_message_count{queue!~"(DLQ|ExpiryQueue|EXP)(\\..*)?"}[15m]) > 0 and artemis_consumer_count == 0
         for: 30m

@@ -36,6 +36,7 @@ mod deferred;
 mod disk;
 mod dispatch;
 mod jobs;
+mod mirror;
 mod mqtt;
 mod outgoing;
 mod query;
@@ -50,6 +51,8 @@ use std::collections::BTreeSet;
 
 use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
+use hind_model::site::SiteCommand;
+use hind_model::site::mirror::is_mirror_queue;
 use hind_model::terminus::TerminusCommand;
 
 use crate::bridge::Bridges;
@@ -64,6 +67,7 @@ use crate::gate::{Gate, Held};
 use crate::large_message::{LargeMessages, delete_large, find_large_files};
 use crate::management::Management;
 use crate::management::facts::NodeRequest;
+use crate::mirror::Mirrors;
 use crate::mqtt_session::MqttSessions;
 use crate::mqtt_session::attach::restart_client_sessions;
 use crate::paging::store::make_visible;
@@ -122,6 +126,7 @@ pub struct Engine {
     roaming: Roaming,
     bridges: Bridges,
     sites: Sites,
+    mirrors: Mirrors,
     scale_downs: ScaleDowns,
     management: Management,
     metadata: MetadataCounts,
@@ -163,6 +168,7 @@ impl Engine {
             roaming: Roaming::default(),
             bridges: Bridges::default(),
             sites: Sites::default(),
+            mirrors: Mirrors::default(),
             scale_downs: ScaleDowns::default(),
             metadata: MetadataCounts::default(),
             connection_names: ConnectionNames::default(),
@@ -230,6 +236,9 @@ impl Engine {
                 cx.mark_dirty(queue);
             }
         }
+        self.mirrors.restore(cx, turn);
+        self.deploy_mirrors(turn);
+        let cx = &mut self.cx;
         restart_client_sessions(cx, turn);
         self.consumers.resume_copies(&cx.state);
         router!(self).delete_temporary_addresses(turn);
@@ -260,6 +269,10 @@ impl Engine {
     fn execute(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         let before = self.cx.state.work.done();
         self.cx.spend(1);
+        self.cx.mirrors.holds.unclaimed = None;
+        let Some(command) = self.await_mirror(from, command) else {
+            return;
+        };
         if self.cx.settings.cluster.grouping.is_none() {
             self.dispatch_command(from, command, turn);
         } else if let Some(command) = self.await_group(from, command, turn) {
@@ -296,6 +309,9 @@ impl Engine {
             }
             Command::Session(id, command) => self.session_command(from, id, command, turn),
             Command::ClientSession(id, command) => self.mqtt_command(from, id, command, turn),
+            Command::Send(session, send) if send.message.properties.mark().is_some() => {
+                self.mirror_event(from, session, send, turn)
+            }
             Command::Send(_, send) if self.scale_downs.ignores(&send) => {}
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => {
@@ -321,6 +337,17 @@ impl Engine {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))
             }
             Command::Outgoing(id, report) => self.outgoing_report(from, id, *report, turn),
+            Command::Site(SiteCommand::MaySend(session, address, ticket))
+                if is_mirror_queue(&address) =>
+            {
+                let result = (self.mirrors).attach(&mut self.cx, (from, session), &address, turn);
+                self.cx.answer(from, Some(ticket), result, turn);
+            }
+            Command::Site(SiteCommand::MirrorTarget(node)) => {
+                if let Some(connection) = self.bridges.site_of(from) {
+                    Mirrors::attached(&mut self.cx, (&connection.name, from), node);
+                }
+            }
             Command::Site(command) => self.sites.command(&mut self.cx, from, command, turn),
             Command::Advisory(command) => {
                 self.routing

@@ -22,6 +22,7 @@ mod incident;
 pub mod large_message;
 pub mod management;
 pub mod merge;
+mod mirror;
 mod mqtt_session;
 pub mod notice;
 mod paging;

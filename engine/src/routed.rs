@@ -40,7 +40,7 @@ pub(crate) struct Routed {
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
     pub duplicate: Option<SeenId>,
-    /// The copies made by diverts, and those for other nodes.
+    /// The copies made by diverts, those for other nodes, and the events for mirrors.
     pub diverted: Vec<Routed>,
 }
 
@@ -287,6 +287,7 @@ impl Routed {
         {
             page.origins.set(place.index, from);
         }
+        cx.note_span(place.page, &self.message, turn);
         let visible = cx.gate.is_open(position);
         pages.add_to_page(cx, place, visible, turn);
         if !visible {

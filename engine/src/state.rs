@@ -25,6 +25,7 @@ use std::sync::Arc;
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::site::mirror::is_mirror_queue;
 
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
@@ -36,7 +37,7 @@ use crate::queue::Queue;
 use crate::retained::Retained;
 use crate::session::bridge_id_cache::{self, is_bridge_cache};
 use crate::settings::runtime::RuntimeSettings;
-use crate::settings::store_and_forward::{is_store_and_forward, make_lossless};
+use crate::settings::store_and_forward::{is_store_and_forward, make_lossless, of_mirror};
 use crate::settings::{ClusteredSettings, Settings};
 use crate::storage::Liveness;
 use crate::storage::record::{
@@ -193,6 +194,7 @@ impl State {
         let merged = AddressSettings::merged(settings.address_settings.all(&name));
         Arc::new(match is_store_and_forward(settings, address) {
             true => make_lossless(merged),
+            false if is_mirror_queue(address) => of_mirror(merged),
             false => merged,
         })
     }
@@ -467,6 +469,17 @@ impl State {
         if let Some(queue) = self.queues.get_mut(id) {
             queue.bind(address.record.name.clone(), address.is_paused());
             self.addresses.bind(address_id, id);
+        }
+    }
+
+    /// Shows a queue and its address as internal, and lets only the broker put messages on it.
+    pub(crate) fn reserve_for_broker(&mut self, id: QueueId) {
+        if let Some(queue) = self.queues.get_mut(id) {
+            queue.mark_internal();
+            queue.close_to_routing();
+            if let Some(address) = self.addresses.get_mut(queue.address_id()) {
+                address.internal = true;
+            }
         }
     }
 

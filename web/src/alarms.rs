@@ -7,7 +7,7 @@ use hind_model::json::Json;
 
 use crate::bridges::BridgeState;
 use crate::broker::Management;
-use crate::broker_connections::SiteState;
+use crate::broker_connections::{SiteState, count};
 
 /// The most alarms of one kind.
 const LISTED_MAX: usize = 100;
@@ -50,9 +50,18 @@ fn of_bridge(bridge: &BridgeState) -> Option<Json> {
 }
 
 fn of_site(site: &SiteState) -> Option<Json> {
-    Some(Json::object([
+    let members = [
         ("cause", site.alarm()?.into()),
         ("connection", site.text("name").into()),
         ("faultyLinks", site.faulty_links().into()),
-    ]))
+    ];
+    let lag = site.mirror().map(|it| {
+        [
+            ("lagMessages", count(it, "lagMessages").into()),
+            ("lagSeconds", (count(it, "lagMillis") / 1_000).into()),
+        ]
+    });
+    Some(Json::object(
+        members.into_iter().chain(lag.into_iter().flatten()),
+    ))
 }

@@ -6,6 +6,9 @@ use hind_model::management::{Fault, Resource};
 
 use crate::broker::Management;
 
+/// The lag of a mirror from which it raises an alarm.
+const LAG_MILLIS_MAX: u64 = 60_000;
+
 /// A connection that this broker makes, or an accepted one on which it carries out policies.
 #[derive(Clone, Debug)]
 pub(crate) struct SiteState(Json);
@@ -40,6 +43,11 @@ impl SiteState {
         }
     }
 
+    /// Its mirror, with the numbers `lagMessages`, `lagMillis`, `backlog` and `sync`.
+    pub fn mirror(&self) -> Option<&Json> {
+        self.0.get("mirror").filter(|it| **it != Json::Null)
+    }
+
     /// The sum of these numbers over its policies.
     pub fn sum(&self, names: &[&str]) -> u64 {
         let of = |policy| names.iter().map(move |name| count(policy, name));
@@ -57,6 +65,7 @@ impl SiteState {
             "connecting" | "given up" => Some("site-disconnected"),
             _ if self.sum(&["failed", "given up"]) > 0 => Some("link-failed"),
             _ if self.sum(&["refused"]) > 0 => Some("link-refused"),
+            _ if count(self.mirror()?, "lagMillis") >= LAG_MILLIS_MAX => Some("mirror-lagging"),
             _ => None,
         }
     }
@@ -99,6 +108,17 @@ mod tests {
             let members = format!(r#"{{"state":"{state}","policies":[{{}},{{{links}}}]}}"#);
             let site = SiteState(Json::parse(&members).expect("JSON"));
             assert_eq!(site.alarm(), expected, "{members}");
+        }
+    }
+
+    #[test]
+    fn a_mirror_that_is_a_minute_behind_raises_an_alarm_even_if_it_was_stopped() {
+        for (millis, expected) in [(59_999, None), (60_000, Some("mirror-lagging"))] {
+            let members = format!(r#"{{"state":"stopped","mirror":{{"lagMillis":{millis}}}}}"#);
+            assert_eq!(
+                SiteState(Json::parse(&members).expect("JSON")).alarm(),
+                expected
+            );
         }
     }
 }

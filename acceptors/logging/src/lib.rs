@@ -12,6 +12,7 @@ pub mod limit_lines;
 pub mod line;
 pub mod lines;
 pub mod log;
+mod mirror_lines;
 pub(crate) mod network_check_lines;
 pub mod pair_lines;
 pub mod quota;

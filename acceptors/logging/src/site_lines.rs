@@ -11,6 +11,7 @@ use super::line::Line;
 /// The line for an event.
 pub(super) fn line(event: SiteEvent) -> Line {
     match event {
+        SiteEvent::Mirror(name, notice) => super::mirror_lines::line(&name, notice),
         SiteEvent::Connection(connection, event) => of_connection(&connection, event),
         SiteEvent::LinkFailed(link, reason) => sites::LINK_FAILED.line(format!(
             "The {} has failed: {reason}. Its messages stay at their source until it is attached again.",

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check config|node|queue|cluster`: health checks that report through their exit status.
+//! `check config|node|queue|cluster|mirror`: health checks that report through their exit status.
 
 mod cluster;
 mod config;
+mod mirror;
 mod node;
 mod queue;
 mod run;
@@ -20,6 +21,9 @@ pub enum Command {
     /// Check that all brokers of a cluster have the same topology, that their clocks agree and that their bridges work. Exit
     /// status 0 if so, 1 if not.
     Cluster(Box<cluster::Arguments>),
+    /// Compare the queues of a mirror's source with those of its target. Exit status 0 if their definitions and message counts
+    /// are equal, 1 if not.
+    Mirror(Box<mirror::Arguments>),
 }
 
 pub fn check(command: &Command) -> Outcome {
@@ -28,5 +32,6 @@ pub fn check(command: &Command) -> Outcome {
         Command::Node(arguments) => node::node(arguments),
         Command::Queue(arguments) => queue::queue(arguments),
         Command::Cluster(arguments) => cluster::cluster(arguments),
+        Command::Mirror(arguments) => mirror::mirror(arguments),
     }
 }

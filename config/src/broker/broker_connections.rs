@@ -146,6 +146,7 @@ fn mirror(connection: &Element, prefix: &str, findings: &mut Findings) -> Option
         findings.error(error.expected("an <amqp-connection> for each mirror"));
     }
     let element = connection.child("mirror")?;
+    policies::check_each_property(element, Mirror::check_property, findings);
     let mut reader = Reader::new(Some(element), format!("{prefix}mirror/"), findings);
     Some(Mirror {
         acknowledgements: reader.bool("message-acknowledgements", true),

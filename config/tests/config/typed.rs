@@ -379,7 +379,6 @@ fn what_would_weaken_the_operators_meaning_refuses_to_start() {
         "<remoting-incoming-interceptors><class-name>c</class-name></remoting-incoming-interceptors>",
         "<store><database-store/></store>",
         "<diverts><divert name=\"d\"><address>a</address><forwarding-address>b</forwarding-address><transformer-class-name>org.example.Mine</transformer-class-name></divert></diverts>",
-        "<broker-connections><amqp-connection uri=\"tcp://h:1\" name=\"m\"><mirror/></amqp-connection></broker-connections>",
         "<security-settings><security-setting-plugin class-name=\"c\"/></security-settings>",
         "<broker-plugins><broker-plugin class-name=\"org.example.Mine\"/></broker-plugins>",
         "<broker-plugins><broker-plugin class-name=\"org.apache.activemq.artemis.core.server.plugin.impl.BrokerMessageAuthorizationPlugin\"/></broker-plugins>",

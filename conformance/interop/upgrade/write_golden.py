@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from sites.mirror_link import MirrorLink, command, long, message
 from support import raw_amqp, raw_core, raw_mqtt
 from support.broker import ACTIVE, PASSWORD, USER, Broker, free_offset, limit_time, wait_until
 from support.raw_mqtt import CONNACK, CONNECT, PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE, RawMqtt
@@ -482,6 +483,30 @@ def write_cluster(program: Path, folder: Path) -> None:
         departed.save(folder / "departed")
 
 
+def write_mirror(program: Path, folder: Path) -> None:
+    """The middle of a chain, whose own target is down."""
+    broker = Instance(program, free_offset())
+    connection = '<amqp-connection name="dr" uri="tcp://127.0.0.1:1" auto-start="false"><mirror address-filter="!answers,!replies"/></amqp-connection>'
+    xml = broker.configure("") if broker.configure else ""
+    broker.configure = lambda _: xml.replace("<acceptors>", f"<broker-connections>{connection}</broker-connections><acceptors>")
+    with broker, MirrorLink(broker.port()) as link:
+        queue = {"name": "paged.mirrored", "routing-type": "ANYCAST"}
+        link.attach().event(command("createQueue", raw_amqp.text(json.dumps(queue))))
+        for number in range(1, 21):
+            link.event(message("paged.mirrored", number))
+        link.event(command("postAck", long(21), "paged.mirrored"))
+        client = Stomp(broker.port())
+        client.put("own", "own")
+        client.subscribe("own", "auto")
+        client.message()
+        client.command("UNSUBSCRIBE", {"id": "own"})
+        wait_until(lambda: client.count("own") == 0, SECONDS, "the acknowledgement")
+        client.manage("broker", "destroyQueue", "own")
+        broker.kill9()
+        broker.save(folder / "mirror")
+        broker.start()
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -495,6 +520,8 @@ def main() -> None:
     }
     if options.level > 1:
         writers["node"] = lambda: write_cluster(options.hind, folder)
+    if options.level > 2:
+        writers["mirror"] = lambda: write_mirror(options.hind, folder)
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::advisory;
 use hind_model::event::Event;
 use hind_model::id::{MessageId, QueueId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
@@ -24,12 +23,11 @@ use super::notification::{
 };
 use super::precedence::{STAGING, allows_moves};
 use crate::context::Context;
+pub(crate) use crate::context::own_address::is_announced;
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
-use crate::retained::RESERVED;
 use crate::routed::Routed;
-use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -44,20 +42,6 @@ const LIST_ENTRY: u64 = 20;
 
 /// The queues of the feeds that get a notification.
 pub(crate) type Recipients = SmallVec<[QueueId; 8]>;
-
-/// Whether the queues of an address are shared in the cluster. The broker's own addresses exist on each node by themselves.
-pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
-    let management = &settings.management;
-    let own: [&str; 5] = [
-        &settings.cluster.internal_prefix,
-        &management.address,
-        &management.notification_address,
-        advisory::PREFIX,
-        RESERVED,
-    ];
-    !own.iter()
-        .any(|own| !own.is_empty() && address.starts_with(own))
-}
 
 /// The address of an anycast queue, and the name of a multicast one.
 pub(crate) fn routing_name(queue: &Queue) -> &Arc<str> {

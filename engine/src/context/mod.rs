@@ -7,7 +7,11 @@ pub(crate) mod callers;
 mod clients;
 mod denials;
 mod memory;
+pub(crate) mod mirror_spans;
+mod mirror_sync;
+pub(crate) mod mirrors;
 pub(crate) mod outgoing;
+pub(crate) mod own_address;
 pub(crate) mod plugin_log;
 mod schedule;
 pub(crate) mod site_watch;
@@ -38,6 +42,7 @@ use crate::turn::Turn;
 use callers::Callers;
 use clients::Checks;
 use denials::Denials;
+use mirrors::MirrorWatch;
 use outgoing::Forwarded;
 use site_watch::SiteWatch;
 use unfinished::{Settlements, Waiting};
@@ -61,6 +66,7 @@ pub(crate) struct Context {
     /// The connections in `clients` that this broker has made, each with the counts of its closed consumers.
     pub outgoing: OrderedMap<ConnectionId, Forwarded>,
     pub sites: SiteWatch,
+    pub mirrors: MirrorWatch,
     /// The callers of management queries, which have no connection.
     pub callers: Callers,
     /// The connections whose producers are blocked.
@@ -121,6 +127,7 @@ impl Context {
             clients: IndexedMap::default(),
             outgoing: OrderedMap::new(),
             sites: SiteWatch::default(),
+            mirrors: MirrorWatch::default(),
             callers: Callers::default(),
             blocks: Blocks::default(),
             random: Random::new(seed),
@@ -220,6 +227,11 @@ impl Context {
         for record in unit {
             self.state.apply(record, turn.storage.live());
         }
+        if self.mirrors.holds.unclaimed.is_some()
+            && let Some(client) = from
+        {
+            self.mirrors.claim_events(client, turn.now.monotonic);
+        }
         if let Some(client) = from.and_then(|from| self.clients.get_mut(from))
             && self.gate.delays(unit)
         {
@@ -270,11 +282,21 @@ impl Context {
         self.send_event(to, event, turn);
     }
 
-    /// Sends an event to a client, once its jobs have ended and all records that it has caused are durable.
+    /// Sends an event to a client, once its jobs have ended, all records that it has caused are durable, and any
+    /// synchronous mirror has them.
     pub(crate) fn send_event(&mut self, to: ConnectionId, event: Event, turn: &mut Turn<'_>) {
         if let Some(waiting) = self.waiting.get_mut(&to) {
             return waiting.replies.push(event);
         }
+        if self.mirrors.holds.is_empty() {
+            self.send_through_gate(to, event, turn);
+        } else if let Some(event) = self.mirrors.holds.pass(to, event) {
+            self.send_through_gate(to, event, turn);
+        }
+    }
+
+    #[inline]
+    fn send_through_gate(&mut self, to: ConnectionId, event: Event, turn: &mut Turn<'_>) {
         let position = self.last_position(to);
         if self.gate.is_open(position) {
             turn.events.push((to, event));

@@ -4,11 +4,27 @@
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::ordered::OrderedSet;
 
+use crate::state::State;
+
 /// Something that may want links.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Subject {
     Address(AddressId),
     Queue(QueueId),
+}
+
+impl Subject {
+    /// The next one in the order of ids, addresses first.
+    pub fn next(self, state: &State) -> Option<Self> {
+        let queue_after = |id| state.queues.next_after(id).map(|it| Self::Queue(it.id()));
+        match self {
+            Self::Address(id) => match state.addresses.next_after(id) {
+                Some(next) => Some(Self::Address(next.record.id)),
+                None => queue_after(QueueId(0)),
+            },
+            Self::Queue(id) => queue_after(id),
+        }
+    }
 }
 
 /// Collects those changes until the end of the turn, while any other site is connected.

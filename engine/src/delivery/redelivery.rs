@@ -206,11 +206,18 @@ fn move_undelivered(
     let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
     let settings = undelivered_settings(router.cx, queue, &original, cause);
     let origins = router.cluster.origins(queue, &original);
+    let is_mirrored = router.cx.mirrors.is_on() && router.cx.is_mirrored(queue);
     let target = router.undelivered_target(&settings, &original, &from_address, cause, turn);
     let (mut unit, mut copies) = (Unit::new(), Vec::new());
     for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
-        let copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
+        let mut copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
+        if cause == Cause::Expired {
+            // Each site makes its own copy, and must know it by the same name.
+            router.cx.keep_identity(&original, &mut copy);
+            router.cx.mirrors.expiring = is_mirrored.then(|| from_address.clone());
+        }
         copies.push(router.route_copy(copy, *target, name.clone(), turn));
+        router.cx.mirrors.expiring = None;
     }
     copies.iter().for_each(|it| it.records(&mut unit));
     let (why, queues) = (cause.departure(), &mut router.cx.state.queues);

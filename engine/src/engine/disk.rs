@@ -72,6 +72,8 @@ impl Engine {
         }
         self.management
             .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
+        let part = ((page, offset), Some(bytes));
+        self.mirrors.page_read(&mut self.cx, part, turn);
         for (id, purpose) in read.readers {
             self.depager
                 .read_chunk(&mut self.cx, id, purpose, chunk, bytes, turn);
@@ -93,6 +95,7 @@ impl Engine {
             .browse_past(&mut cx.state, page, &read.browsers);
         self.management
             .skip_unreadable_chunk(&cx.state, page, offset);
+        self.mirrors.page_read(cx, ((page, offset), None), turn);
         for (id, purpose) in read.readers {
             skip_unreadable(cx, id, purpose, (page, offset), why, turn);
         }

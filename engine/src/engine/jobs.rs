@@ -327,6 +327,14 @@ const JOBS: &[Job] = &[
         deadline: |engine, now| engine.scale_downs.deadline(now),
         run: Engine::continue_scale_downs,
     },
+    // The events, backlogs and waiting clients of mirrors.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.mirrors.is_in_use(&engine.cx)),
+        deadline: |engine, now| engine.mirrors.deadline(&engine.cx, now),
+        run: |engine, turn| {
+            (engine.mirrors).advance(&mut router!(engine), &mut engine.depager, turn)
+        },
+    },
     // The links to other sites.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.sites.is_in_use()),

@@ -31,6 +31,7 @@ impl Engine {
         self.management
             .reopen_changed_acceptors(&self.cx.settings, &before.management.acceptors);
         self.cx.forget_grants();
+        self.deploy_mirrors(turn);
         self.deploy_bridges(turn);
         self.deployment.redeploy_all(&mut router!(self), turn);
     }

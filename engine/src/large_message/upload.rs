@@ -9,6 +9,8 @@ use hind_model::command::{Send, UploadCommand};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{AddressId, ConnectionId, LargeId, SessionId, Ticket, UploadId};
 use hind_model::message::{Body, Kind, Message};
+use hind_model::security::permissions::Permission;
+use hind_model::site::mirror::is_mirror_queue;
 
 use super::LargeMessages;
 use crate::context::Context;
@@ -78,6 +80,12 @@ impl LargeMessages {
         // Checked first, so that a client does not send gigabytes only to be refused.
         let address = match router.cx.is_member(from, session) {
             _ if is_cluster_link(router.cx, from) => AddressId::default(),
+            // The event names its address when it is complete.
+            _ if is_mirror_queue(&probe.message.address) => {
+                let address = &probe.message.address;
+                (router.cx).authorize(from, session, Permission::Send, address)?;
+                AddressId::default()
+            }
             // Its message may name queues, and then needs neither an address nor an auto-created queue.
             true => router
                 .cx

@@ -78,7 +78,7 @@ use pending_reply::{Content, PendingReply};
 use request::{Ask, Reply, Request};
 use sampler::Sampler;
 
-pub(crate) use broker::bridge_deployments;
+pub(crate) use broker::{QueueConfiguration, bridge_deployments};
 pub use hind_model::json;
 
 const NO_REQUEST: &str =

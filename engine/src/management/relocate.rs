@@ -147,6 +147,7 @@ impl Subject {
         let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !cx.is_globally_full();
         let (durable, mut copy) = (queue.is_durable(), Message::clone(&entry.message));
         copy.priority = priority;
+        cx.keep_identity(&entry.message, &mut copy);
         let routed = if was_paged && !fits {
             route_onto(cx, copy, &[self.queue], 0, turn)
         } else {

@@ -197,6 +197,7 @@ impl MergeTarget {
             return router.cx.commit(None, &unit, true, turn);
         }
         let mut message = (*record.message).clone();
+        router.cx.keep_identity(&record.message, &mut message);
         replace_body(&mut message.body, body);
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();

@@ -22,6 +22,7 @@ use hind_model::event::{Attached, Event, Refusal};
 use hind_model::id::{ClientSessionId, ConnectionId, SessionId};
 use hind_model::message::Qos;
 use hind_model::security::user::Identity;
+use hind_model::site::mirror::MirrorId;
 
 use super::MqttSessions;
 use super::acknowledge::{acknowledge_packet, complete_packet, receive_packet, release_packet};
@@ -415,6 +416,11 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
             Some(place) if queue.entry(flight.message).is_none() => {
                 // It has not been depaged since the broker started.
                 queue.count_departures(why, 1);
+                let own = MirrorId {
+                    origin: "",
+                    id: flight.message.0,
+                };
+                cx.mirror_departure(key, (own, true), why, &mut unit, turn);
                 remove_paged(
                     &mut cx.state,
                     flight.queue,

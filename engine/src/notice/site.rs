@@ -2,6 +2,7 @@
 //! The events of the connections to other sites, and of their links, that the host logs.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_model::site::{BrokerConnection, Link, Policy};
 
@@ -18,4 +19,25 @@ pub enum SiteEvent {
     MessageRefused(Arc<Link>, String),
     /// A policy wants more links than one connection may have.
     TooManyLinks(Arc<Policy>, usize),
+    /// An event of a mirror. At the source the name is that of its connection, and at the target it is the source's node id.
+    Mirror(Arc<str>, MirrorNotice),
+}
+
+/// What has happened to a mirror.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum MirrorNotice {
+    /// It does not begin until the store may have its format level.
+    Postponed,
+    /// The last message of its backlog is on its queue.
+    BacklogQueued,
+    /// A client has waited this long for the target, so clients no longer wait.
+    SyncTimedOut(Duration),
+    /// Clients wait for the target again.
+    SyncResumed,
+    /// It has left the configuration, with this many events on its queue.
+    Removed { events: u64 },
+    /// The target has this many acknowledgements without messages, and forgets the oldest.
+    TooManyEarly(usize),
+    /// The target lacks the queue of an acknowledgement.
+    UnknownQueue(Arc<str>),
 }

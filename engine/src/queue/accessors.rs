@@ -86,6 +86,11 @@ impl Queue {
         self.entries.iter()
     }
 
+    /// Those with an id above `id`.
+    pub(crate) fn entries_after(&self, id: MessageId) -> impl Iterator<Item = (MessageId, &Entry)> {
+        self.entries.after(id)
+    }
+
     /// [`Queue::entries`] as a list.
     pub fn sorted(&self) -> Vec<(MessageId, &Entry)> {
         self.entries().collect()

@@ -20,6 +20,7 @@ mod last_value;
 mod lifetime;
 pub(crate) mod listing;
 pub(crate) mod message_counter;
+mod mirrored;
 mod non_destructive;
 pub mod page_cursor;
 mod page_read;
@@ -45,6 +46,7 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
+use hind_model::site::mirror::MirrorId;
 
 use crate::compat::with_released_fields;
 use crate::consumer_key::ConsumerKey;
@@ -56,6 +58,7 @@ use consumer::Consumer;
 use dispatch_delay::DispatchDelay;
 use group::Groups;
 use last_value::LastValues;
+use mirrored::Mirrored;
 use page_cursor::LazyCursor;
 use pause::Pauses;
 use ready::Ready;
@@ -169,6 +172,7 @@ with_released_fields! {
         exclusive: Option<ConsumerKey>,
         groups: Option<Box<Groups>>,
         values: Option<Box<LastValues>>,
+        mirrored: Option<Box<Mirrored>>,
         /// The length that a ring queue may keep: its length when it was last trimmed.
         ring_len: usize,
         last_slow_check: Option<Box<LastCheck>>,
@@ -231,6 +235,7 @@ impl Queue {
             exclusive: None,
             groups: None,
             values: None,
+            mirrored: None,
             ring_len: 0,
             last_slow_check: None,
             consumers: BTreeMap::new(),
@@ -333,6 +338,11 @@ impl Queue {
             return false;
         }
         self.note_group(&message);
+        if let Some(identity) = MirrorId::of(&message) {
+            self.mirrored
+                .get_or_insert_default()
+                .insert((identity.id, id));
+        }
         self.held.add(&message);
         if message.expiration != 0 {
             self.expiring.insert((message.expiration, id));
@@ -358,6 +368,11 @@ impl Queue {
         let entry = self.entries.remove(id)?;
         if self.values.is_some() {
             self.forget_value(&entry.message);
+        }
+        if let Some(mirrored) = &mut self.mirrored
+            && let Some(identity) = MirrorId::of(&entry.message)
+        {
+            mirrored.remove(&(identity.id, id));
         }
         self.leave_place(entry.place, &entry.message, entry.scheduled);
         if entry.message.expiration != 0 {

@@ -48,8 +48,16 @@ impl Purges {
             false => Incident::Removed,
         };
         queue.count_incident(incident, purged, turn.now.wall);
-        let places = delivering.iter().filter_map(|(_, place)| *place).collect();
-        purge_pages(cx, id, PageId(u64::MAX), &places, turn);
+        let is_paged = count > queue.len() as u64;
+        let queue = cx.state.queues.get(id);
+        if is_paged && cx.mirrors.is_on() && queue.is_some_and(|it| cx.is_mirrored(it)) {
+            if cx.mirrors.purges.insert(id, last).is_none() {
+                cx.suspend_queues(&[id]);
+            }
+        } else {
+            let places = delivering.iter().filter_map(|(_, place)| *place).collect();
+            purge_pages(cx, id, PageId(u64::MAX), &places, turn);
+        }
         self.up_to.insert(id, last);
         if !cx.is_exhausted() {
             self.continue_purges(cx, turn);

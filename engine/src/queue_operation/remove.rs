@@ -39,6 +39,7 @@ pub(crate) fn remove_message(
     if why == Departure::Acknowledged {
         cx.log_acknowledged(queue_id, message, turn);
     }
+    cx.mirror_removal((queue_id, message), why, unit, turn);
     let Some(queue) = cx.state.queues.get_mut(queue_id) else {
         return;
     };

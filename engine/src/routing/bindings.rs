@@ -13,6 +13,7 @@ use hind_model::security::permissions::Permission;
 use super::Router;
 use super::cluster::remote_address::remote_temporary;
 use super::delete_address::AddressDeletions;
+use super::mirror::mirror_deletion;
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
 use crate::context::Context;
@@ -20,7 +21,7 @@ use crate::context::site_watch::Subject;
 use crate::retained::RESERVED;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
-use crate::turn::Turn;
+use crate::turn::{Turn, Unit};
 
 /// The maximum length of an address or queue name, in bytes: an MQTT client id of maximum length, a separator, and a topic
 /// of maximum length with every character escaped.
@@ -152,6 +153,7 @@ impl Router<'_> {
                 .advise_of_address(self.cx, self.pages, from, &record, false, turn);
         }
         if existing.is_none() {
+            self.cx.mirrors.note_created(Subject::Address(id));
             report_address(self, &record, true, turn);
             self.deploy_retroactive(id, turn);
         }
@@ -272,6 +274,7 @@ impl Router<'_> {
         } else {
             self.cx.state.put_queue(record, false);
         }
+        self.cx.mirrors.note_created(Subject::Queue(id));
         self.start_retroactive_copy(id, turn);
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
@@ -322,10 +325,10 @@ impl Router<'_> {
             .advise_of_queue(self.cx, self.pages, from, id, true, turn);
         let announced = self.cluster.announcement_of(self.cx, id);
         self.cluster.note_deleted_local_queue(self.cx, id);
-        if durable {
-            self.cx
-                .commit(from, &[Record::QueueRemoved(id)], true, turn);
-        } else {
+        let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
+        mirror_deletion(self.cx, Subject::Queue(id), &mut unit, turn);
+        self.cx.commit(from, &unit, true, turn);
+        if !durable {
             self.cx.state.remove_queue(id, turn.storage.live());
         }
         self.cluster
@@ -376,8 +379,9 @@ impl Router<'_> {
     ) {
         let address = self.cx.state.addresses.get(id);
         let record = address.map(|address| address.record.clone());
-        self.cx
-            .commit(from, &[Record::AddressRemoved(id)], false, turn);
+        let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
+        mirror_deletion(self.cx, Subject::Address(id), &mut unit, turn);
+        self.cx.commit(from, &unit, false, turn);
         self.cx.sites.note(Subject::Address(id));
         if let Some(record) = record {
             self.undeploy_retroactive(&record.name, turn);

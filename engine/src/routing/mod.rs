@@ -14,11 +14,13 @@ pub(crate) mod deploy;
 pub(crate) mod divert;
 pub(crate) mod fan_out;
 pub(crate) mod forwarded;
+pub(crate) mod mirror;
 mod named;
 pub(crate) mod notification;
 mod on_behalf;
 pub(crate) mod plugin_events;
 mod presence;
+pub(crate) mod queue_json;
 mod resource;
 pub(crate) mod retain;
 pub(crate) mod retroactive;
@@ -364,6 +366,11 @@ impl Router<'_> {
             note_unrouted(state, settings, target.address, routing, is_published, turn);
         } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
+        }
+        if self.cx.mirrors.is_on() {
+            let is_exact = named.is_some() || target.queue.is_some();
+            let (sent, copies) = ((&*message, target.address), &mut diverted.copies);
+            self.mirror_message(sent, (&chosen, is_exact), from, copies, turn);
         }
         chosen.stage(self.cx);
         Routed {

@@ -11,6 +11,7 @@ use hind_model::id::{MessageId, PreparedId, QueueId};
 use hind_model::message::properties::ROUTING_TYPE;
 use hind_model::message::{Message, Value};
 use hind_model::scale_down::{BranchMessage, Destination, DuplicateIds};
+use hind_model::site::mirror::is_mirror_queue;
 
 use crate::cluster::Cluster;
 use crate::cluster::member::MemberId;
@@ -35,6 +36,7 @@ pub(super) fn is_lasting(settings: &ClusteredSettings, queue: &Queue) -> bool {
         && queue.owner().is_none()
         && !queue.is_handed_over()
         && !is_store_and_forward(settings, queue.name())
+        && !is_mirror_queue(queue.name())
 }
 
 /// The queue that the target creates if it has none of that name. It is enabled, and keeps its messages without consumers.

@@ -34,3 +34,13 @@ pub(crate) fn make_lossless(settings: AddressSettings) -> AddressSettings {
         ..settings
     }
 }
+
+/// The settings of a mirror's queue. It pages early, so that a target that is down does not take the memory of other addresses.
+pub(crate) fn of_mirror(settings: AddressSettings) -> AddressSettings {
+    const MEMORY_MAX: u64 = 32 << 20;
+    let max_size_bytes = settings.max_size_bytes.unwrap_or(MEMORY_MAX);
+    AddressSettings {
+        max_size_bytes: Some(max_size_bytes.min(MEMORY_MAX)),
+        ..make_lossless(settings)
+    }
+}

@@ -47,6 +47,9 @@ impl Sites {
         for policy in &connection.policies {
             peer.adopt(Arc::clone(policy));
         }
+        if let Some(mirror) = &connection.mirror {
+            peer.adopt(mirror.policy(&connection.name).into());
+        }
     }
 
     /// A connection is gone, and its links with it.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::event::Event;
-use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::id::{AddressId, ConnectionId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::outgoing::Order;
 use hind_model::site::{Link, LinkId, Policy, Resource, SiteCommand, SiteOrder};
@@ -86,15 +86,7 @@ impl Peer {
 
     pub(super) fn scan(&mut self, cx: &mut Context, diverts: &Diverts, turn: &mut Turn<'_>) {
         while let Some(last) = self.scanned.filter(|_| !cx.is_exhausted()) {
-            let (addresses, queues) = (&cx.state.addresses, &cx.state.queues);
-            let queue_after = |id| queues.next_after(id).map(|it| Subject::Queue(it.id()));
-            self.scanned = match last {
-                Subject::Address(id) => match addresses.next_after(id) {
-                    Some(next) => Some(Subject::Address(next.record.id)),
-                    None => queue_after(QueueId(0)),
-                },
-                Subject::Queue(id) => queue_after(id),
-            };
+            self.scanned = last.next(&cx.state);
             if let Some(next) = self.scanned {
                 self.review(cx, diverts, next, turn);
             }
@@ -239,6 +231,8 @@ impl Peer {
                 self.node = Some(node);
                 self.adopt(policy);
             }
+            // The engine takes it for its mirrors.
+            SiteCommand::MirrorTarget(_) => {}
             SiteCommand::Missing(resource) if exists(cx, &resource) => {
                 self.order(cx, SiteOrder::Added(*resource), turn);
             }

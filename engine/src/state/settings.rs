@@ -8,6 +8,7 @@ use hind_model::id::{AddressId, SettingId};
 use hind_model::ordered::OrderedMap;
 use hind_model::settings::ClusterSettings;
 use hind_model::settings::matches::MatchSet;
+use hind_model::site::mirror::is_mirror_queue;
 
 use super::State;
 use crate::settings::reload::Reloadable;
@@ -28,7 +29,7 @@ impl MergedSettings {
 
     /// The settings of an address. `settings` must be the same in every call.
     pub fn of(&mut self, settings: &ClusteredSettings, address: &str) -> Arc<AddressSettings> {
-        if is_store_and_forward(settings, address) {
+        if is_store_and_forward(settings, address) || is_mirror_queue(address) {
             return State::merged_settings_of(settings, address);
         }
         if self.by_matches.len() >= Self::ENTRIES_MAX {

@@ -167,6 +167,19 @@ impl<T: Word> Word for Option<T> {
     }
 }
 
+impl QueueOptions {
+    /// The options of a queue that the broker keeps for another one. It has no defaults from the address settings: most of them
+    /// would lose or hold back messages.
+    #[doc(hidden)]
+    pub fn of_broker() -> Self {
+        Self {
+            group_buckets: Some(0),
+            auto_delete: Some(false),
+            ..Self::default()
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

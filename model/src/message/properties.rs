@@ -216,6 +216,11 @@ impl<'a> Value<'a> {
     }
 }
 
+/// What begins a [mark](Properties::mark): an empty name and a tag that no value has, so every reader of properties stops there.
+const MARK_START: [u8; 3] = [0, 0, MARK_END];
+/// The last byte of a mark. It spares most messages the search for one.
+const MARK_END: u8 = 0xfe;
+
 /// The properties of a message, in the order they were set.
 ///
 /// *Invariants*: the block was written by [`PropertiesBuilder`] or accepted by [`Properties::decode`], so reading it
@@ -236,6 +241,45 @@ impl Properties {
             read_property(&mut cursor)?;
         }
         Some(Self(block))
+    }
+
+    /// Like [`Properties::decode`], for a block from the broker's own files, which may have a mark.
+    #[doc(hidden)]
+    pub fn decode_marked(block: Bytes) -> Option<Self> {
+        let properties = Self(block);
+        Self::decode(properties.without_mark().0).map(|_| properties)
+    }
+
+    /// The bytes that the broker has added behind the properties for [mirrors](crate::site::mirror). They are stored with the
+    /// message, but no client can set or see them, and a copy of the properties lacks them.
+    #[doc(hidden)]
+    #[inline]
+    pub fn mark(&self) -> Option<&[u8]> {
+        let block = self.0.strip_suffix(&[MARK_END])?;
+        let start = self.entries().map(|(_, it)| it.len()).sum::<usize>();
+        block.get(start..)?.strip_prefix(&MARK_START)
+    }
+
+    /// These properties without their mark.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_mark(&self) -> Self {
+        Self(self.0.slice(..self.unmarked_len()))
+    }
+
+    /// These properties with the mark that `write` appends, which is `length` bytes long.
+    pub(crate) fn with_mark(&self, length: usize, write: impl FnOnce(&mut BytesMut)) -> Self {
+        let kept = &self.0[..self.unmarked_len()];
+        let mut block = BytesMut::with_capacity(kept.len() + MARK_START.len() + length + 1);
+        block.put_slice(kept);
+        block.put_slice(&MARK_START);
+        write(&mut block);
+        block.put_u8(MARK_END);
+        Self(block.freeze())
+    }
+
+    fn unmarked_len(&self) -> usize {
+        self.0.len() - self.mark().map_or(0, |it| MARK_START.len() + it.len() + 1)
     }
 
     /// Whether there are no properties.

@@ -91,6 +91,8 @@ pub enum SiteCommand {
     Starved(LinkId),
     /// The other site, whose node id this is, asks this broker to carry out a policy on their connection.
     Adopt(Arc<Policy>, Arc<str>),
+    /// The target of the connection's mirror has this node id.
+    MirrorTarget(Arc<str>),
     /// The other site has asked for a link to a resource that does not exist here.
     Missing(Box<Resource>),
     /// A resource exists now at the other site: its failed links are attached again at once.

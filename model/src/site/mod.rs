@@ -7,6 +7,7 @@
 
 mod connection;
 mod link;
+pub mod mirror;
 mod policy;
 mod stream;
 mod tuning;

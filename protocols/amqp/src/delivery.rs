@@ -47,15 +47,18 @@ impl Remainder<'_> {
 /// The sections between header and body of a message that arrived over another protocol.
 struct SharedSections(BytesMut);
 
-/// Appends a message up to the content of its body.
+/// Appends a message up to the content of its body, with an encoded `delivery-annotations` section or none.
 pub(crate) fn write<'a>(
-    delivery: &'a Delivery,
+    (delivery, for_next_hop): (&'a Delivery, &[u8]),
     now: Now,
     encodings: Option<&mut Encodings>,
     out: &mut BytesMut,
 ) -> Remainder<'a> {
     let message = &*delivery.message;
     header(message, delivery.attempts, now, out);
+    if !for_next_hop.is_empty() {
+        out.extend_from_slice(for_next_hop);
+    }
     match &message.original {
         Some(original) => {
             annotations(message, original, out);
@@ -86,7 +89,7 @@ pub(crate) fn write<'a>(
 /// The encoded length of a message in bytes.
 pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
     let mut head = BytesMut::new();
-    let rest = write(delivery, now, None, &mut head);
+    let rest = write((delivery, &[]), now, None, &mut head);
     let in_file = delivery.message.body.large().map_or(0, |large| {
         let boundaries = body::boundaries(&delivery.message).into_iter();
         large.size

@@ -75,6 +75,8 @@ struct Sending {
     is_measuring: bool,
     /// The delivery is to be aborted.
     is_aborted: bool,
+    /// Its `delivery-annotations` section, or nothing.
+    annotations: Box<[u8]>,
     /// The bytes that can be sent, in order.
     ready: VecDeque<Bytes>,
     /// Set if the body streams from a file or through a conversion.
@@ -152,20 +154,24 @@ impl Outbox {
         }
     }
 
-    /// Sends a message, or begins to.
+    /// Sends a message, or begins to. `annotations` is an encoded `delivery-annotations` section, or empty.
     pub fn send(
         &mut self,
         delivery: Delivery,
         fields: TransferFields,
+        annotations: &[u8],
         cx: &mut Context<'_>,
     ) -> Sent {
         let number = self.next_delivery;
         self.next_delivery = number.wrapping_add(1);
-        if !fields.is_converted && self.window > 0 && self.send_whole(&delivery, fields, number, cx)
+        if !fields.is_converted
+            && self.window > 0
+            && self.send_whole(&delivery, (fields, number), annotations, cx)
         {
             return Sent::Whole(number);
         }
         let mut sending = Sending::new(fields, number);
+        sending.annotations = annotations.into();
         if fields.is_converted {
             let id = DownloadId(cx.ids.next_body_id(self.channel));
             let transcoder = body::transcoder(&delivery.message);
@@ -188,8 +194,8 @@ impl Outbox {
     fn send_whole(
         &mut self,
         delivery: &Delivery,
-        fields: TransferFields,
-        number: u32,
+        (fields, number): (TransferFields, u32),
+        annotations: &[u8],
         cx: &mut Context<'_>,
     ) -> bool {
         if delivery.message.body.inline().is_none() {
@@ -200,7 +206,12 @@ impl Outbox {
         let start = head.len();
         frame_head(self.channel, head);
         transfer(fields, number, true, false, head);
-        let rest = delivery::write(delivery, cx.now, Some(&mut cx.out.scratch.encodings), head);
+        let rest = delivery::write(
+            (delivery, annotations),
+            cx.now,
+            Some(&mut cx.out.scratch.encodings),
+            head,
+        );
         let length = head.len() - start + rest.len();
         if length > frame_max {
             head.truncate(start);
@@ -313,6 +324,7 @@ impl Sending {
             has_begun: false,
             is_measuring: fields.is_converted,
             is_aborted: false,
+            annotations: Box::default(),
             ready: VecDeque::new(),
             download: None,
             windows: VecDeque::new(),
@@ -332,7 +344,7 @@ impl Sending {
     /// Encodes all of the message but a body that streams.
     fn prepare(&mut self, delivery: &Delivery, cx: &Context<'_>) {
         let mut head = BytesMut::new();
-        let rest = delivery::write(delivery, cx.now, None, &mut head);
+        let rest = delivery::write((delivery, &self.annotations), cx.now, None, &mut head);
         self.ready.push_back(head.freeze());
         self.ready.extend(rest.body.cloned());
         self.tail = rest.tail.map(Bytes::copy_from_slice);

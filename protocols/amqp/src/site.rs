@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! AMQP bridges and federation on the wire: frames, control messages, and what their links add to a receiver or a sender.
+//! AMQP bridges, federation and mirrors on the wire: frames, control messages, and what their links add to a receiver or a sender.
 //!
 //! [`session::site`](crate::session) has the links' life cycle.
 
 pub(crate) mod control;
 pub(crate) mod inbound;
+pub(crate) mod mirror;
 pub(crate) mod names;
 pub(crate) mod outbound;
 pub(crate) mod policy;

@@ -77,12 +77,31 @@ pub fn tone(of: &SiteState) -> &'static str {
     }
 }
 
+/// How far its mirror is behind, if it has one.
+pub fn lag(of: &SiteState) -> Option<String> {
+    let mirror = of.mirror()?;
+    let (events, seconds) = (
+        count(mirror, "lagMessages"),
+        count(mirror, "lagMillis") / 1_000,
+    );
+    let backlog = if count(mirror, "backlog") > 0 {
+        " and a backlog"
+    } else {
+        ""
+    };
+    Some(format!(
+        "Mirror lag: {seconds} s, {}{backlog}",
+        text::counted(events, "message")
+    ))
+}
+
 /// What is wrong with it; empty without an alarm.
 fn reason(of: &SiteState) -> String {
     match (of.alarm(), of.text("lastError")) {
         (None, _) => String::new(),
         (Some("site-disconnected"), "") => "Not connected yet.".to_owned(),
         (Some("site-disconnected"), error) => format!("{}.", text::line(error, 400)),
+        (Some("mirror-lagging"), _) => "Its mirror is more than a minute behind.".to_owned(),
         _ => format!(
             "{} failed or refused.",
             text::counted(of.faulty_links(), "link")
@@ -123,7 +142,10 @@ fn row(cx: &Context<'_>, of: &SiteState) -> Vec<Cell> {
             note: reason(of),
             ..Cell::state(of.text("state"), tone(of))
         },
-        Cell::name(target),
+        Cell {
+            note: lag(of).unwrap_or_default(),
+            ..Cell::name(target)
+        },
         Cell::count(of.sum(&["attached", "idle"])),
         Cell::count(of.sum(&["messages"])),
         Cell::buttons(button(cx, of)),

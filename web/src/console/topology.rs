@@ -127,6 +127,7 @@ impl Neighbours {
     pub fn sites(all: &[SiteState], link: Link) -> Option<Self> {
         let nodes = all.iter().map(|it| {
             let detail = match it.faulty_links() {
+                0 if let Some(lag) = broker_connections::lag(it) => lag,
                 0 => text::counted(it.sum(&["attached", "idle"]), "link"),
                 count => text::counted(count, "faulty link"),
             };

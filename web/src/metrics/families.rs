@@ -130,6 +130,15 @@ pub(super) const SITE: &[Column] = &[
     column("artemis_broker_connection_wanted", "", "0 if an operator or its lock coordinator has stopped the broker connection"),
 ];
 
+/// Their attributes are members of a [mirror](crate::broker_connections::SiteState::mirror).
+#[rustfmt::skip]
+pub(super) const MIRROR: &[Column] = &[
+    column("artemis_mirror_lag_messages", "lagMessages", "Events that the target of the mirror has not confirmed"),
+    column("artemis_mirror_lag_seconds", "lagMillis", "The age of the oldest event that the target of the mirror has not confirmed"),
+    column("artemis_mirror_backlog", "backlog", "1 while a new mirror has not queued all the messages that were there before it"),
+    column("artemis_mirror_sync", "sync", "1 if clients wait for the target of the mirror"),
+];
+
 const fn links(stage: &'static str) -> Column {
     column(
         "artemis_broker_connection_links",

@@ -70,7 +70,11 @@ impl Table {
         let bridges = BridgeState::all(management).await?;
         let bridges = (!bridges.is_empty()).then(|| bridge_section(&bridges, broker));
         let sites = SiteState::all(management).await?;
-        let sites = [site_section(&sites, broker), policy_section(&sites, broker)];
+        let sites = [
+            site_section(&sites, broker),
+            mirror_section(&sites, broker),
+            policy_section(&sites, broker),
+        ];
         Ok(Self(
             [own, addresses, queues]
                 .into_iter()
@@ -115,6 +119,18 @@ fn site_section(sites: &[SiteState], broker: &str) -> Section {
         ];
         let labels = [("broker", broker), ("connection", site.text("name"))];
         section.push(&labels, &values.map(|it| u64::from(it).into()));
+    }
+    section
+}
+
+fn mirror_section(sites: &[SiteState], broker: &str) -> Section {
+    let mut section = Section::new(families::MIRROR);
+    for (site, mirror) in sites.iter().filter_map(|it| Some((it, it.mirror()?))) {
+        let values = families::MIRROR
+            .iter()
+            .map(|it| broker_connections::count(mirror, it.attribute).into());
+        let labels = [("broker", broker), ("connection", site.text("name"))];
+        section.push(&labels, &Vec::from_iter(values));
     }
     section
 }

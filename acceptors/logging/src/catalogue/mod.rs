@@ -71,6 +71,7 @@ pub mod limits;
 #[doc(hidden)]
 pub mod log_files;
 pub(crate) mod messages;
+pub(crate) mod mirrors;
 #[doc(hidden)]
 pub mod network_check;
 #[cfg(test)]
@@ -107,6 +108,7 @@ pub const SUBJECTS: &[Subject] = &[
     arbiters::SUBJECT,
     network_check::SUBJECT,
     bridges::SUBJECT,
+    mirrors::SUBJECT,
     scale_down::SUBJECT,
     sites::SUBJECT,
 ];

@@ -270,18 +270,28 @@ pub(super) fn properties(element: &Element) -> Vec<(String, String)> {
 /// Reports the properties with an invalid value, and those without effect. `is_passed_on`: the other site may know more.
 fn check_properties(element: &Element, is_passed_on: bool, findings: &mut Findings) {
     let mut tuning = Tuning::of(PolicyKind::Bridge, Scope::Queue);
+    let check = |key: &str, value: &str| Ok(tuning.set(Scope::Queue, key, value)? || is_passed_on);
+    check_each_property(element, check, findings);
+}
+
+/// Likewise with `check`, which returns whether a property has an effect, or what its value should be.
+pub(super) fn check_each_property(
+    element: &Element,
+    mut check: impl FnMut(&str, &str) -> Result<bool, &'static str>,
+    findings: &mut Findings,
+) {
     for property in element.all("property") {
         let (Some(key), Some(value)) = (property.attribute("key"), property.attribute("value"))
         else {
             continue;
         };
-        match tuning.set(Scope::Queue, &key.value, &value.value) {
-            Ok(false) if !is_passed_on => {
+        match check(&key.value, &value.value) {
+            Ok(false) => {
                 let problem = format!("property {} has no effect", shown(&key.value));
                 let fault = ConfigError::new(&key.position, "property", problem);
                 findings.tolerate(&fault, "it is ignored");
             }
-            Ok(_) => {}
+            Ok(true) => {}
             Err(expected) => {
                 let (text, name) = (shown(&value.value), &key.value);
                 let problem = format!("{text} is not a valid value for property {name}");

@@ -12,6 +12,7 @@ use crate::management::acceptor;
 use crate::management::facts::Backup;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
+use crate::storage::record::Table;
 
 pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getAcceptors", |of| {
@@ -69,7 +70,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         let names = of.bridges.configured().map(|(_, it, _)| &it.name);
         Vec::from_iter(names).into()
     }),
-    // Hind has no mirrors or Java extensions.
+    // Hind has no Java extensions.
     get("getConnectorServices", |_| Json::List(Vec::new())),
     get("getIncomingInterceptorClassNames", |_| {
         Json::List(Vec::new())
@@ -80,7 +81,14 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("isEmbeddedWebServerStarted", |of| {
         of.management.host.state.is_web_server_started.into()
     }),
-    get("getPendingMirrorAcks", |_| 0.into()),
+    get("getPendingMirrorAcks", |of| {
+        let stored = of
+            .cx
+            .state
+            .cluster_entries()
+            .of(Table::MirrorAcknowledgements);
+        stored.len().into()
+    }),
     get("getConnectionCount", |of| of.cx.client_count().into()),
     get("getConnectors", |of| Json::List(connectors::all(of.cx))),
     get("getConnectorsAsJSON", |of| connectors::as_json(of.cx)),

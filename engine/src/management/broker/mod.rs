@@ -25,6 +25,7 @@ use super::handler::Handler;
 pub(super) use attributes::ATTRIBUTES;
 pub(crate) use bridges::deployments as bridge_deployments;
 pub(super) use instance::READ_LOG;
+pub(crate) use queue_configuration::QueueConfiguration;
 pub(super) use transactions::name as xid_name;
 
 /// The operation tables of the broker.

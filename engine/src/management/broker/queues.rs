@@ -10,7 +10,7 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::selector::Selector;
 
-use super::queue_configuration::{QueueConfiguration, describe, to_json};
+use super::queue_configuration::{QueueConfiguration, describe};
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
@@ -18,6 +18,7 @@ use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
 use crate::routing::bindings::{NewQueue, check_new_binding};
+use crate::routing::queue_json::to_json;
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.

@@ -54,7 +54,7 @@ impl<'a> Site<'a> {
         }
     }
 
-    fn to_json(self) -> Json {
+    fn to_json(self, of: Look<'_, ()>) -> Json {
         let settings = self.bridge.and_then(Bridge::site);
         let configured = settings.into_iter().flat_map(|it| &it.policies);
         let policies = match self.peer {
@@ -73,6 +73,10 @@ impl<'a> Site<'a> {
                 self.bridge.and_then(Bridge::connected_to).into(),
             ),
             ("lastError", error.into()),
+            (
+                "mirror",
+                self.bridge.and_then(|it| mirror(of, &it.name)).into(),
+            ),
             (
                 "policies",
                 Json::List(policies.iter().map(policy).collect()),
@@ -100,7 +104,7 @@ impl<'a> Site<'a> {
 
 /// The broker's attribute `SiteStates`.
 pub(in crate::management) fn states(of: Look<'_, ()>) -> Json {
-    Json::List(Site::all(of).map(Site::to_json).collect())
+    Json::List(Site::all(of).map(|it| it.to_json(of)).collect())
 }
 
 /// The links of the connections with this name, or of all, those with an error first; and their number before the limit.
@@ -115,6 +119,23 @@ pub(super) fn links(of: Look<'_, ()>, name: Option<&str>) -> Option<(Vec<Json>, 
     let listed = having(true).chain(having(false)).take(LISTED_MAX);
     let listed = listed.map(|(site, link)| site.link(link)).collect();
     (name.is_none() || !sites.is_empty()).then(|| (listed, all().count() as u64))
+}
+
+/// How far the mirror of a connection is behind.
+fn mirror(of: Look<'_, ()>, connection: &str) -> Option<Json> {
+    let source = of
+        .cx
+        .mirrors
+        .sources
+        .iter()
+        .find(|it| *it.name == *connection)?;
+    let (messages, millis) = source.lag(&of.cx.state, of.now.wall);
+    Some(Json::object([
+        ("lagMessages", messages.into()),
+        ("lagMillis", millis.into()),
+        ("backlog", u64::from(source.backlog.is_some()).into()),
+        ("sync", u64::from(source.is_sync).into()),
+    ]))
 }
 
 fn policy(of: &PolicyState<'_>) -> Json {

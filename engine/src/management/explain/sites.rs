@@ -2,6 +2,7 @@
 //! Why messages do not move to or from another site.
 
 use hind_model::address::routing_type::RoutingType;
+use hind_model::site::mirror::{is_mirror_queue, queue_name};
 use hind_model::site::{Direction, Policy, PolicyKind, Scope};
 
 use super::report::Report;
@@ -13,8 +14,6 @@ use crate::context::site_watch::Subject as Watched;
 use crate::management::broker_connection::Site;
 use crate::site::{LinkState, Stage};
 
-/// The start of the name of a mirror's queue, which its connection's name follows.
-const MIRROR_QUEUE: &str = "$ACTIVEMQ_ARTEMIS_MIRROR_";
 /// The start of the name of a queue that collects an address's messages for a bridge.
 const BRIDGE_QUEUE: &str = "amqp-bridge-";
 
@@ -113,8 +112,8 @@ fn uses(of: Subject<'_>, bridge: &Bridge, direction: Direction) -> bool {
     let Some(connection) = bridge.site() else {
         return false;
     };
-    if let Some(name) = queue.name().strip_prefix(MIRROR_QUEUE) {
-        return direction == Direction::To && *name == *connection.name;
+    if is_mirror_queue(queue.name()) {
+        return direction == Direction::To && *queue.name() == queue_name(&connection.name);
     }
     let selects = |policy: &Policy| {
         let name = match (policy.scope, direction) {

@@ -168,24 +168,12 @@ pub(super) fn ensure_queue(
             routing,
             filter: Arc::default(),
             user: Arc::default(),
-            // No defaults from the address settings: most of them would lose or hold back messages.
-            options: QueueOptions {
-                group_buckets: Some(0),
-                auto_delete: Some(false),
-                ..QueueOptions::default()
-            },
+            options: QueueOptions::of_broker(),
             durable: true,
             auto_created: false,
         };
         router.create_queue(None, new, turn)
     });
-    let state = &mut router.cx.state;
-    if let Some(queue) = state.queues.get_mut(id) {
-        queue.mark_internal();
-        queue.close_to_routing();
-        if let Some(address) = state.addresses.get_mut(queue.address_id()) {
-            address.internal = true;
-        }
-    }
+    router.cx.state.reserve_for_broker(id);
     id
 }

@@ -23,20 +23,29 @@ pub enum Table {
     Bridges = 4,
     /// The key is a time, a node id and an MQTT client id; the value is the state of that session's move.
     SessionMoves = 5,
+    /// The key is `to` and the name of a mirror's connection, or `target`; the value is how far its backlog has been sent.
+    Mirrors = 6,
+    /// The key is a queue and the identity of a message; the value is how a mirror has acknowledged it.
+    MirrorAcknowledgements = 7,
+    /// The key is a page and an origin; the value is the range of the ids of that origin's messages in the page.
+    MirrorSpans = 8,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 6] = [
+    pub(crate) const ALL: [Self; 9] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
         Self::Connectors,
         Self::Bridges,
         Self::SessionMoves,
+        Self::Mirrors,
+        Self::MirrorAcknowledgements,
+        Self::MirrorSpans,
     ];
     /// The tables that format level 2 can store.
-    pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("five of six");
+    pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");
 }
 
 /// An entry of a [`Table`]. It replaces an entry with the same key and a lower id.

@@ -75,7 +75,7 @@ const fn prefix(table: Table) -> &'static str {
         Table::ScaleDowns => "\0scale-down\0",
         Table::Connectors => "\0connector\0",
         Table::Bridges => "\0bridge\0",
-        Table::SessionMoves => panic!("level 2 has no such table"),
+        _ => panic!("level 2 has no such table"),
     }
 }
 

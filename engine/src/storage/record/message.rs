@@ -191,7 +191,7 @@ impl MessageRecord {
         };
         let properties = match from.block()? {
             [] => Properties::default(),
-            block => Properties::decode(keep(block))?,
+            block => Properties::decode_marked(keep(block))?,
         };
         let body = match bits & LARGE {
             0 => match from.block()? {

@@ -26,6 +26,7 @@ use hind_model::id::*;
 use hind_model::message::properties::{PropertiesBuilder, Value};
 use hind_model::message::{Body, Kind, Message};
 use hind_model::security::user::Identity;
+use hind_model::site::SiteSettings;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
@@ -36,6 +37,8 @@ pub(crate) struct Broker {
     pub(crate) node: Node,
     pub(crate) settings: ClusteredSettings,
     pub(crate) options: PairOptions,
+    /// Its connections to other sites, from the next start on.
+    pub(crate) sites: Arc<SiteSettings>,
     /// The seed of its first run.
     seed: Seed,
     pub(crate) now: Now,
@@ -108,6 +111,7 @@ impl Broker {
             node: Node::clustered(settings.clone(), seed).with_pair_options(options),
             settings,
             options,
+            sites: Arc::default(),
             seed,
             now: Now {
                 monotonic: Instant::from_nanos(1),
@@ -168,7 +172,8 @@ impl Broker {
         self.store.clear();
         self.runs += 1;
         let seed = Seed(self.seed.0 + (self.runs << 65) + 1);
-        self.node = Node::clustered(self.settings.clone(), seed).with_pair_options(self.options);
+        let node = Node::clustered(self.settings.clone(), seed).with_pair_options(self.options);
+        self.node = node.with_sites(Arc::clone(&self.sites));
         self.waiting.clear();
         self.events.clear();
         self.host_commands.clear();

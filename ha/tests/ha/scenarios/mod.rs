@@ -41,6 +41,7 @@ mod membership;
 mod merge;
 mod merge_resources;
 mod min_in_sync;
+mod mirrors;
 mod non_destructive;
 mod openwire;
 mod operations;

@@ -60,8 +60,12 @@ impl Pair {
     }
 
     pub(crate) fn with<S: Into<ClusteredSettings>>(settings: impl Fn(bool) -> S) -> Self {
+        Self::of([true, false].map(|primary| Broker::come_up(settings(primary))))
+    }
+
+    pub(crate) fn of(brokers: [Broker; 2]) -> Self {
         let mut pair = Self {
-            brokers: [true, false].map(|primary| Broker::come_up(settings(primary))),
+            brokers,
             link: LinkId(0),
             level: Level::HIGHEST,
             is_linked: false,

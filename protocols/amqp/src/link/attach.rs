@@ -10,11 +10,14 @@ use hind_model::address::name::QUALIFIER;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{
-    ConsumerCommand, ConsumerOpen, CreateQueue, Credit, ResourceCommand, Settling, Subscription,
+    Command, ConsumerCommand, ConsumerOpen, CreateQueue, Credit, ResourceCommand, Settling,
+    Subscription,
 };
 use hind_model::event::{AddressFacts, QueueFacts, Refusal};
 use hind_model::id::{ConsumerId, SessionId, TransactionId};
 use hind_model::selector::no_local;
+use hind_model::site::SiteCommand;
+use hind_model::site::mirror::is_mirror_queue;
 use hind_model::terminus::{End, Expiry, Resumed};
 
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
@@ -27,6 +30,7 @@ use crate::link::resume;
 use crate::link::sender::{RequestedCredit, Sender};
 use crate::link::terminus::{Node, wanted_routing};
 use crate::refusal;
+use crate::site::mirror;
 use crate::site::served::Served;
 use crate::subscription;
 use crate::ticket::Request;
@@ -56,6 +60,8 @@ pub(crate) struct Attaching {
     pub resumed: Option<Resumed>,
     /// Set for a link of another site's federation.
     pub served: Option<Served>,
+    /// The node id of the source, if it is the link of a mirror.
+    mirror: Option<Arc<str>>,
 }
 
 /// The engine request whose reply the link waits for.
@@ -147,6 +153,7 @@ impl Attaching {
             expiry: resume::expiry(attach),
             resumed: None,
             served: Served::of(attach),
+            mirror: None,
         };
         match attach.role {
             Role::Sender => attaching.begin_receiver(attach, endpoint, cx)?,
@@ -199,6 +206,9 @@ impl Attaching {
         }
         if let Some(address) = target.address {
             let node = Node::read(address, &target.capabilities, cx.options, endpoint.handle)?;
+            if is_mirror_queue(&node.address) {
+                return self.begin_mirror(attach, node, endpoint, cx);
+            }
             if !node.address.is_empty() {
                 let probe = ResourceCommand::Target {
                     address: Arc::clone(&node.address),
@@ -208,6 +218,33 @@ impl Attaching {
             }
             self.step = Step::Target(node);
         }
+        Ok(())
+    }
+
+    /// The client is the source of a mirror.
+    fn begin_mirror(
+        &mut self,
+        attach: &codec::Attach<'_>,
+        node: Node,
+        endpoint: Endpoint,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Fault> {
+        let source = match attach.desired_capabilities.0.contains(&mirror::CAPABILITY) {
+            true => mirror::node_of(attach, cx.node_id),
+            false => Err(
+                "only the link of a mirror, which desires the capability amq.mirror, may send to this address",
+            ),
+        };
+        let refused =
+            |why| Fault::refused(Scope::Link(endpoint.handle), condition::INVALID_FIELD, why);
+        (self.mirror, self.expiry) = (Some(source.map_err(refused)?), None);
+        let (address, ticket) = (Arc::clone(&node.address), endpoint.request().ticket());
+        cx.submit(Command::Site(SiteCommand::MaySend(
+            endpoint.session,
+            address,
+            ticket,
+        )));
+        self.step = Step::Target(node);
         Ok(())
     }
 

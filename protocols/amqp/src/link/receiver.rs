@@ -20,6 +20,7 @@ use crate::link::attach::Endpoint;
 use crate::options::Options;
 use crate::partial::Partial;
 use crate::site::inbound::Inbound;
+use crate::site::mirror::Incoming;
 use crate::ticket::Request;
 use crate::tunnel::{self, Tunnel};
 
@@ -51,6 +52,8 @@ pub(crate) struct Receiver {
     pub format: u32,
     /// Set if this broker has attached the link, to receive from another site.
     pub site: Option<Box<Inbound>>,
+    /// Set if it is the link of another broker's mirror.
+    pub mirror: Option<Box<Incoming>>,
     /// The link's `delivery-count`.
     count: u32,
     credit: u32,
@@ -94,6 +97,7 @@ impl Receiver {
             tunnel: None,
             format: 0,
             site: None,
+            mirror: None,
             count,
             credit: 0,
             unanswered: 0,

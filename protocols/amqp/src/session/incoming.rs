@@ -221,9 +221,15 @@ impl Session {
             return Ok(());
         };
         receiver.arrived(payload.len() as u64, !is_settled);
-        let converted = match receiver.tunnelled() {
+        let mut convert = || match receiver.tunnelled() {
             Some(core) => tunnel::message(core, payload, &receiver.target, &mut cx.out.scratch),
             None => convert::message(payload, &receiver.target, cx.options, cx.now),
+        };
+        let converted = match &receiver.mirror {
+            None => convert(),
+            Some(mirror) => {
+                (mirror.read(&payload, || convert().map(|it| it.0))).map(|it| (it, None))
+            }
         };
         match converted {
             Ok((message, routing)) => {
@@ -313,7 +319,9 @@ impl Session {
         let Content::Memory(received) = &mut partial.content else {
             return Ok(());
         };
-        if (received.len() as u64) < min {
+        if (received.len() as u64) < min
+            || (receiver.mirror.as_mut()).is_some_and(|it| !it.begin_large(received))
+        {
             return Ok(());
         }
         let request = Request::Transfer(channel, partial.number);
@@ -393,6 +401,9 @@ impl Session {
         receiver.arrived(0, !partial.is_settled);
         let mut send = upload.finish();
         send.transaction = partial.transaction;
+        if let Some(mirror) = &mut receiver.mirror {
+            send.message = mirror.end_large(send.message);
+        }
         receiver.send(partial.number, partial.is_settled, send, endpoint, cx);
         if !self.is_awaited(handle, partial.is_settled, partial.transaction) {
             self.incoming.take_one(partial.number);

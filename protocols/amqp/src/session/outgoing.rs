@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Outgoing deliveries, from the engine's event to the client's disposition [AMQP 2.6.12, 2.7.6].
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use hind_model::command::{ConsumerCommand, Deliveries, Outcome as EngineOutcome, Settle};
 use hind_model::event::{Delivery, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
@@ -35,8 +35,9 @@ impl Session {
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return self.send_control(handle, delivery, cx);
         };
+        let mut annotations = BytesMut::new();
         if let Some(site) = &mut sender.site
-            && !site.admit(&mut delivery, sender.is_settled, cx)
+            && !site.admit(&mut delivery, sender.is_settled, &mut annotations, cx)
         {
             return;
         }
@@ -81,8 +82,10 @@ impl Session {
             format: 0,
         };
         let (Sent::Whole(number) | Sent::Begun(number)) = match tunnel {
-            Some(tunnel) => (self.outbox).send_tunnelled(delivery, fields, (tunnel, &[]), cx),
-            None => self.outbox.send(delivery, fields, cx),
+            Some(tunnel) => {
+                (self.outbox).send_tunnelled(delivery, fields, (tunnel, &annotations), cx)
+            }
+            None => self.outbox.send(delivery, fields, &annotations, cx),
         };
         if !is_settled {
             self.outgoing.push(number, outgoing);

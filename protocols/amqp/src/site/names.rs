@@ -10,7 +10,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::site::{Direction, Link, PolicyKind, Resource, Scope};
 
 use super::stamp::{HOPS_ANNOTATION, HOPS_PROPERTY};
-use super::{Entries, capability, policy};
+use super::{Entries, capability, mirror, policy};
 use crate::codec::{
     Attach, Items, Map, Role, Source, Symbol, Symbols, Target, TargetOrCoordinator, Value,
 };
@@ -45,13 +45,18 @@ pub(crate) fn qualified(resource: &Resource) -> Arc<str> {
 /// Where the messages of a link arrive.
 pub(crate) fn local_target(link: &Link) -> Arc<str> {
     match link.policy.kind {
-        PolicyKind::Plain | PolicyKind::Waypoint => Arc::clone(&link.local.address),
+        PolicyKind::Plain | PolicyKind::Waypoint | PolicyKind::Mirror => {
+            Arc::clone(&link.local.address)
+        }
         _ => qualified(&link.local),
     }
 }
 
 /// The capability that the other site must offer for the link.
 pub(crate) fn required_capability(link: &Link) -> Option<&'static str> {
+    if link.policy.kind == PolicyKind::Mirror {
+        return Some(mirror::CAPABILITY);
+    }
     (link.policy.kind == PolicyKind::Federation).then_some(match link.policy.scope {
         Scope::Address => capability::ADDRESS,
         Scope::Queue => capability::QUEUE,
@@ -129,6 +134,7 @@ impl Names<'_> {
             PolicyKind::Federation => {
                 format!("federation-{group}-policy-{name}-{role}-{local}-{node}-{serial}")
             }
+            PolicyKind::Mirror => format!("{}:{node}:{serial}", self.link.local.address),
             PolicyKind::Bridge if is_subscriber => {
                 let is_own = self.link.local.queue.is_some() || policy.remote_address.is_some();
                 let own = if is_own {
@@ -184,6 +190,9 @@ impl Names<'_> {
             .filter(|_| policy.direction == Direction::From)
         {
             properties.symbol("priority", Value::Int(priority));
+        }
+        if policy.kind == PolicyKind::Mirror {
+            properties.symbol(mirror::NODE, Value::String(self.node_id));
         }
         if policy.kind == PolicyKind::Federation {
             properties.symbol("federationPolicyName", Value::String(&policy.name));

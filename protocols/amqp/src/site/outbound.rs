@@ -4,15 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::command::{Command, Outcome as EngineOutcome};
+use bytes::BytesMut;
+use hind_model::command::{Command, ConsumerCommand, Credit, Outcome as EngineOutcome};
 use hind_model::event::Delivery;
 use hind_model::site::{Link, PolicyKind, Resource, SiteCommand};
 use hind_model::time::Instant;
 
-use super::{error_text, stamp};
+use super::{error_text, mirror, stamp};
 use crate::codec::{DeliveryState, Outcome};
 use crate::context::Context;
-use crate::disposition::Settlement;
+use crate::disposition::{Settlement, decide};
 use crate::fault::condition;
 use crate::link::sender::Sender;
 use crate::ticket::OutcomeKind;
@@ -46,23 +47,28 @@ pub(crate) struct Own {
     pub is_closing: bool,
     /// When it continues after a refusal.
     pub resumes: Option<Instant>,
+    /// The node id of the target, if this is a mirror.
+    mirror: Option<Arc<str>>,
 }
 
 impl Outbound {
-    pub fn own(link: Arc<Link>) -> Self {
+    pub fn own(link: Arc<Link>, mirror: Option<Arc<str>>) -> Self {
         Self::Own(Own {
             link,
             unsettled: 0,
             is_closing: false,
             resumes: None,
+            mirror,
         })
     }
 
-    /// Prepares a delivery. `false`: it is not sent, and returns to its queue when the link has closed.
+    /// Prepares a delivery, and appends its delivery annotations. `false`: it is not sent. Unless this settles it, it returns to
+    /// its queue when the link has closed.
     pub fn admit(
         &mut self,
         delivery: &mut Delivery,
         is_settled: bool,
+        annotations: &mut BytesMut,
         cx: &mut Context<'_>,
     ) -> bool {
         let Self::Own(own) = self else {
@@ -70,6 +76,19 @@ impl Outbound {
         };
         if own.is_closing {
             return false;
+        }
+        if let Some(target) = &own.mirror {
+            let Some(message) = mirror::write(&delivery.message, target, annotations) else {
+                let accept = decide(delivery.delivery, EngineOutcome::Accepted, None);
+                cx.submit_consumer(delivery.consumer, accept);
+                let credit = Credit {
+                    messages: 1,
+                    bytes: 0,
+                };
+                cx.submit_consumer(delivery.consumer, ConsumerCommand::Credit(credit));
+                return false;
+            };
+            (delivery.message, delivery.attempts) = (message, 0);
         }
         let headers = &own.link.policy.headers;
         if !headers.is_empty() {

@@ -67,7 +67,7 @@ impl Envelope {
             out.put_u8(published.qos as u8);
             put_block(published.client_id.as_bytes(), out);
         }
-        out.put_slice(outgoing.properties.encoded());
+        out.put_slice(outgoing.properties.without_mark().encoded());
     }
 
     /// The encoded envelope of a message, if it has one.

@@ -331,7 +331,10 @@ fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) 
 fn failing_back() -> Broker {
     let mut pair = Pair::with(|is_primary| {
         let mut settings = pairs::settings(is_primary);
-        settings.pair.iter_mut().for_each(|it| it.allow_failback = true);
+        settings
+            .pair
+            .iter_mut()
+            .for_each(|it| it.allow_failback = true);
         settings
     });
     pair.kill(0);

@@ -20,6 +20,8 @@ use crate::link::receiver::{Receiver, RetainedTags};
 use crate::link::resume;
 use crate::link::sender::Sender;
 use crate::link::terminus::Node;
+use crate::site::Entries;
+use crate::site::mirror::{self, Incoming};
 use crate::site::outbound::Outbound;
 use crate::site::served::Served;
 use crate::ticket::OutcomeKind;
@@ -54,6 +56,7 @@ impl Attaching {
     ) -> Attached {
         let attach = read(&self.encoded);
         let count = attach.initial_delivery_count.unwrap_or(0);
+        let mirror = (self.mirror.clone()).map(|it| Incoming::new(it, Arc::clone(&node.address)));
         let to = match node.address.is_empty() {
             true => convert::Target::Anonymous,
             false => convert::Target::Node(node),
@@ -91,6 +94,14 @@ impl Attaching {
         if attach.desired_capabilities.0.contains(&delayed) {
             offered.0.insert(0, delayed);
         }
+        let mut properties = Entries::default();
+        if let Some(mirror) = mirror {
+            offered.0.insert(0, mirror::CAPABILITY);
+            properties.symbol(mirror::NODE, Value::String(cx.node_id));
+            // A refusal ends the link: the source must not skip the event.
+            (receiver.supports_rejected, receiver.supports_modified) = (false, false);
+            receiver.mirror = Some(Box::new(mirror));
+        }
         let answer = codec::Attach {
             handle: endpoint.handle,
             role: Role::Receiver,
@@ -101,7 +112,7 @@ impl Attaching {
             max_message_size: None,
             offered_capabilities: offered,
             desired_capabilities: Symbols::default(),
-            properties: None,
+            properties: properties.filled(),
             ..attach.clone()
         };
         cx.send(endpoint.channel, &answer);

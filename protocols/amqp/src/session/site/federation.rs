@@ -423,7 +423,7 @@ impl Session {
                 is_settled: control.is_settled,
                 ..TransferFields::default()
             };
-            self.outbox.send(delivery, fields, cx);
+            self.outbox.send(delivery, fields, &[], cx);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{Command, ConsumerCommand, ConsumerOpen, Credit, Settling, Subscription};
-use hind_model::site::{Direction, Link as SiteLink, Scope, SiteCommand};
+use hind_model::site::{Direction, Link as SiteLink, PolicyKind, Scope, SiteCommand};
 use hind_model::time::Instant;
 
 use super::{Link, Session};
@@ -20,6 +20,7 @@ use crate::link::sender::Sender;
 use crate::link::terminus::Node;
 use crate::site::control::Purpose;
 use crate::site::inbound::Inbound;
+use crate::site::mirror;
 use crate::site::names::{Names, local_target, qualified, required_capability};
 use crate::site::outbound::Outbound;
 use crate::tunnel;
@@ -210,6 +211,13 @@ impl Session {
                 missing.map(|it| format!("the other broker does not offer the capability {it}"))
             })
             .or_else(|| lacks_selector(&link, attach));
+        let is_mirror = link.policy.kind == PolicyKind::Mirror;
+        let target = is_mirror.then(|| mirror::node_of(attach, cx.node_id));
+        let failure = failure.or_else(|| target.clone()?.err().map(str::to_owned));
+        let target = target.and_then(Result::ok);
+        if let Some(node) = target.clone() {
+            cx.submit(Command::Site(SiteCommand::MirrorTarget(node)));
+        }
         let agreed =
             |theirs| tunnel::agreed(theirs, cx).filter(|_| link.policy.tuning.tunnels_core);
         self.links[handle as usize] = Some(match link.policy.direction {
@@ -218,7 +226,7 @@ impl Session {
                 sender.is_settled = link.policy.tuning.presettle;
                 sender.tunnel = agreed(&attach.offered_capabilities);
                 sender.message_size_max = message_size_max(attach);
-                sender.site = Some(Box::new(Outbound::own(link)));
+                sender.site = Some(Box::new(Outbound::own(link, target)));
                 Link::Sender(Box::new(sender))
             }
             Direction::From => {

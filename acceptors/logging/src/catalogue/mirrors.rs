@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about mirrors.
+
+subject! {
+    "Mirrors";
+
+    POSTPONED = HIND5751, Warn,
+        meaning: "A mirror needs format level 3, and the pair's backup is not known to read it. The mirror begins, with its backlog, once the backup is in sync.",
+        action: "Start the backup, and upgrade it if it is of an older release.";
+    BACKLOG_QUEUED = HIND5752, Info,
+        meaning: "A new mirror has queued all messages that were there before it. The target has them once the mirror's lag is 0.";
+    SYNC_TIMED_OUT = HIND5753, Warn,
+        meaning: "A client has waited for a synchronous mirror for `sync-timeout`. Clients are confirmed without the target until it has caught up.",
+        action: "Check the target and the connection to it.";
+    SYNC_RESUMED = HIND5754, Info,
+        meaning: "The target of a synchronous mirror has caught up, and clients wait for it again.";
+    REMOVED = HIND5755, Warn,
+        meaning: "A mirror has left the configuration. Its queue stays, and its target misses all further changes.",
+        action: "Delete the mirror's queue. Before you add the mirror again, give the target an empty data directory.";
+    TOO_MANY_EARLY = HIND5756, Warn,
+        meaning: "The target of a mirror stores the most acknowledgements whose messages have not arrived, and forgets the oldest.",
+        action: "None if those messages are older than the mirror. Otherwise run `hind check mirror`.";
+    UNKNOWN_QUEUE = HIND5757, Warn,
+        meaning: "A mirror has acknowledged a message on a queue that the target lacks. This is logged once.",
+        action: "Create the queue at the target, or set `queue-creation`.";
+}

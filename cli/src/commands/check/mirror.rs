@@ -1,0 +1,225 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `check mirror`: compares the queues of a mirror's source with those of its target. Either may be Artemis.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use hind_acceptors::logging::escape;
+use hind_model::site::mirror::{filter_selects, is_mirror_queue};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::client::connect::{self, Broker};
+use crate::client::{Login, Management, Mode, Session};
+use crate::failure::{Failure, Outcome};
+use crate::{json, print_line};
+
+/// The queues in one request.
+const PAGE: usize = 200;
+/// The pause between two comparisons.
+const PAUSE: Duration = Duration::from_millis(200);
+/// The starts of the addresses that brokers keep for themselves by default.
+const OWN: [&str; 5] = [
+    "$.artemis.internal",
+    "$sys.",
+    "activemq.management",
+    "activemq.notifications",
+    "ActiveMQ.Advisory.",
+];
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    connect: connect::Arguments,
+    /// The URL of the mirror's target. --url is that of its source.
+    #[arg(long)]
+    target_url: String,
+    /// The user at the target. Default: that at the source.
+    #[arg(long, allow_hyphen_values = true)]
+    target_user: Option<String>,
+    /// That user's password. Default: that at the source, unless --target-user is given.
+    #[arg(long, allow_hyphen_values = true)]
+    target_password: Option<String>,
+    /// The mirror's address-filter: prefixes separated by commas, of which `!` excludes one. Default: all addresses.
+    #[arg(long, default_value = "", hide_default_value = true)]
+    address_filter: String,
+    /// Compare again until both sides are equal, for at most this many milliseconds.
+    #[arg(long, default_value_t = 0)]
+    wait: u64,
+    /// Print the result as one JSON object, and nothing else.
+    #[arg(long)]
+    json: bool,
+}
+
+/// A row of `listQueues`, which has every value as text.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    name: String,
+    address: String,
+    routing_type: String,
+    #[serde(default)]
+    filter: String,
+    message_count: String,
+    temporary: String,
+    #[serde(default)]
+    internal_queue: String,
+}
+
+#[derive(Deserialize)]
+struct Page {
+    data: Vec<Row>,
+}
+
+/// What is compared of a queue.
+#[derive(PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Queue {
+    address: String,
+    routing_type: String,
+    filter: String,
+    messages: u64,
+}
+
+/// The mirrored queues of one broker, and the events that wait on its mirrors' queues.
+#[derive(Default)]
+struct Side {
+    queues: BTreeMap<String, Queue>,
+    events: u64,
+}
+
+pub fn mirror(arguments: &Arguments) -> Outcome {
+    let mut broker = arguments.connect.broker(arguments.json)?;
+    let mut source = broker.open(Mode::AutoCommit)?;
+    let same_password = broker
+        .login
+        .password
+        .filter(|_| arguments.target_user.is_none());
+    let login = Login {
+        user: arguments.target_user.clone().or(broker.login.user),
+        password: arguments.target_password.clone().or(same_password),
+    };
+    let mut target = Broker::new(&arguments.target_url, login, arguments.connect.silent)?
+        .open(Mode::AutoCommit)?;
+    let start = Instant::now();
+    loop {
+        let here = Side::of(&mut source, &arguments.address_filter)?;
+        let there = Side::of(&mut target, &arguments.address_filter)?;
+        if here.queues == there.queues || start.elapsed() >= Duration::from_millis(arguments.wait) {
+            return report(&here, &there, arguments.json);
+        }
+        std::thread::sleep(PAUSE);
+    }
+}
+
+impl Side {
+    fn of(session: &mut Session, filter: &str) -> Result<Self, Failure> {
+        let (mut management, mut side) = (Management::open(session)?, Self::default());
+        let options = json!({"field": "", "value": "", "operation": "", "sortField": "name", "sortOrder": "asc"});
+        for number in 1.. {
+            let parameters = [json!(options.to_string()), json!(number), json!(PAGE)];
+            let text: String = management.call("broker", "listQueues", &parameters)?;
+            let unreadable =
+                |error| Failure::new(format!("Cannot read the broker's list of queues: {error}"));
+            let rows = serde_json::from_str::<Page>(&text)
+                .map_err(unreadable)?
+                .data;
+            let is_last = rows.len() < PAGE;
+            for row in rows {
+                side.add(row, filter)?;
+            }
+            if is_last {
+                break;
+            }
+        }
+        Ok(side)
+    }
+
+    fn add(&mut self, row: Row, filter: &str) -> Outcome {
+        let unreadable = |_| {
+            Failure::new(format!(
+                "Queue {} has no message count",
+                escape::line(&row.name)
+            ))
+        };
+        let messages: u64 = row.message_count.parse().map_err(unreadable)?;
+        let is_own =
+            row.internal_queue == "true" || OWN.iter().any(|it| row.address.starts_with(it));
+        if is_mirror_queue(&row.name) {
+            self.events += messages;
+        } else if !is_own && row.temporary != "true" && filter_selects(filter, &row.address) {
+            let queue = Queue {
+                address: row.address,
+                routing_type: row.routing_type,
+                filter: row.filter,
+                messages,
+            };
+            self.queues.insert(row.name, queue);
+        }
+        Ok(())
+    }
+}
+
+fn report(source: &Side, target: &Side, as_json: bool) -> Outcome {
+    let only_there = target
+        .queues
+        .keys()
+        .filter(|it| !source.queues.contains_key(*it));
+    let names = Vec::from_iter(source.queues.keys().chain(only_there));
+    let pairs = names
+        .iter()
+        .map(|it| (it, source.queues.get(*it), target.queues.get(*it)));
+    let different = Vec::from_iter(pairs.filter(|(_, here, there)| here != there));
+    if as_json {
+        let listed = different
+            .iter()
+            .map(|(name, here, there)| json!({"queue": name, "source": here, "target": there}));
+        json::print(
+            &json!({"queues": names.len(), "waitingEvents": source.events, "differences": Vec::from_iter(listed)}),
+        );
+    } else {
+        for (name, here, there) in &different {
+            print_line!(
+                "{}",
+                escape::line(&format!("{name}: {}", difference(*here, *there)))
+            );
+        }
+        print_line!(
+            "Queues compared: {}, different: {}, events waiting at the source: {}",
+            names.len(),
+            different.len(),
+            source.events
+        );
+    }
+    match different.len() {
+        0 => Ok(()),
+        count => Err(Failure::new(format!(
+            "MirrorCheck failed. Reason: {count} of {} queues differ",
+            names.len()
+        ))),
+    }
+}
+
+fn difference(source: Option<&Queue>, target: Option<&Queue>) -> String {
+    let definition = |it: &Queue| {
+        format!(
+            "{} on {} with filter '{}'",
+            it.routing_type, it.address, it.filter
+        )
+    };
+    match (source, target) {
+        (Some(here), Some(there)) if definition(here) != definition(there) => {
+            format!(
+                "{} at the source, {} at the target",
+                definition(here),
+                definition(there)
+            )
+        }
+        (Some(here), Some(there)) => format!(
+            "{} messages at the source, {} at the target",
+            here.messages, there.messages
+        ),
+        (Some(_), None) => "missing at the target".to_owned(),
+        (None, _) => "only at the target".to_owned(),
+    }
+}

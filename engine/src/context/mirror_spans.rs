@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Which mirrored messages a page may hold, so that an acknowledgement reads no other page.
+
+use std::sync::Arc;
+
+use hind_model::id::PageId;
+use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
+use hind_model::site::mirror::MirrorId;
+
+use super::Context;
+use crate::address::pages::Stage;
+use crate::storage::record::{Record, Table};
+use crate::turn::Turn;
+
+/// How far a span grows beyond the id that it must cover, so that few messages need a record.
+const AHEAD: u64 = 1_024;
+
+/// The entries of [`Table::MirrorSpans`], by page.
+#[derive(Debug, Default)]
+pub(crate) struct Spans(OrderedMap<PageId, Vec<Span>>);
+
+/// The range of the ids of one origin's messages in a page.
+#[derive(Debug)]
+struct Span {
+    origin: Arc<str>,
+    first: u64,
+    last: u64,
+}
+
+impl Spans {
+    /// Whether the page may hold a message with this mark.
+    pub fn covers(&self, page: PageId, message: MirrorId<'_>) -> bool {
+        let mut spans = self.0.get(&page).into_iter().flatten();
+        spans.any(|it| (it.first..=it.last).contains(&message.id) && *it.origin == *message.origin)
+    }
+}
+
+fn key(page: PageId, origin: &str) -> Arc<str> {
+    format!("{} {origin}", page.0).into()
+}
+
+fn parse(key: &str, value: &str) -> Option<(PageId, Span)> {
+    let ((page, origin), (first, last)) = (key.split_once(' ')?, value.split_once(' ')?);
+    let span = Span {
+        origin: origin.into(),
+        first: first.parse().ok()?,
+        last: last.parse().ok()?,
+    };
+    Some((PageId(page.parse().ok()?), span))
+}
+
+impl Context {
+    /// Records that a page holds this message, if it has the identity of a mirrored one.
+    #[inline]
+    pub(crate) fn note_span(&mut self, page: PageId, message: &Message, turn: &mut Turn<'_>) {
+        if let Some(identity) = MirrorId::of(message)
+            && !self.mirrors.spans.covers(page, identity)
+        {
+            self.widen_span(page, identity, turn);
+        }
+    }
+
+    fn widen_span(&mut self, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
+        if !self.mirrors.spans.0.contains_key(&page) {
+            self.sweep_spans(turn);
+        }
+        let spans = self.mirrors.spans.0.entry(page).or_default();
+        let at = spans.iter().position(|it| *it.origin == *message.origin);
+        let at = at.unwrap_or_else(|| {
+            let (origin, first) = (message.origin.into(), message.id);
+            spans.push(Span {
+                origin,
+                first,
+                last: first,
+            });
+            spans.len() - 1
+        });
+        let span = &mut spans[at];
+        span.first = span.first.min(message.id);
+        span.last = span.last.max(message.id.saturating_add(AHEAD));
+        let value = format!("{} {}", span.first, span.last);
+        let record = self.entry_record(Table::MirrorSpans, key(page, message.origin), &value, turn);
+        self.commit(None, &[record], false, turn);
+    }
+
+    /// Removes the spans of deleted pages.
+    fn sweep_spans(&mut self, turn: &mut Turn<'_>) {
+        let (pages, mut keys) = (&self.state.pages, Vec::new());
+        self.mirrors.spans.0.retain(|page, spans| {
+            let is_gone = pages.get(*page).is_none();
+            keys.extend(
+                spans
+                    .iter()
+                    .filter(|_| is_gone)
+                    .map(|it| key(*page, &it.origin)),
+            );
+            !is_gone
+        });
+        let removals = keys
+            .iter()
+            .filter_map(|it| self.entry_removal(Table::MirrorSpans, it));
+        let removals: Vec<Record> = removals.collect();
+        self.commit(None, &removals, false, turn);
+    }
+
+    /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
+    pub(crate) fn restore_spans(&mut self, turn: &mut Turn<'_>) {
+        let entries = self.state.cluster_entries().of(Table::MirrorSpans).after(0);
+        for (page, span) in entries.filter_map(|it| parse(&it.key, &it.value)) {
+            self.mirrors.spans.0.entry(page).or_default().push(span);
+        }
+        self.sweep_spans(turn);
+        let open = self
+            .state
+            .pages
+            .iter()
+            .filter(|(_, it)| it.stage < Stage::Sealed);
+        let open = open.flat_map(|(id, page)| {
+            page.unwritten
+                .iter()
+                .map(move |it| (id, &it.record.message))
+        });
+        let marked = open.filter(|(_, it)| MirrorId::of(it).is_some());
+        for (page, message) in Vec::from_iter(marked.map(|(id, it)| (id, Arc::clone(it)))) {
+            self.note_span(page, &message, turn);
+        }
+    }
+}

@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The mirrors of which this broker is the source, as far as routing and the removal of messages need them.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SettingId};
+use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
+use hind_model::site::Mirror;
+use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
+use hind_model::time::Instant;
+
+use super::Context;
+use super::mirror_spans::Spans;
+use super::mirror_sync::Holds;
+use super::own_address::is_announced;
+use super::site_watch::Subject;
+use crate::queue::Queue;
+use crate::queue::tally::Departure;
+use crate::state::State;
+use crate::storage::Position;
+use crate::storage::record::{ClusterEntry, MessageRecord, Record, Route, Table};
+use crate::turn::{Turn, Unit};
+
+/// The mirrors, and the events that are on their way to the mirrors' queues.
+#[derive(Debug, Default)]
+pub(crate) struct MirrorWatch {
+    pub sources: Vec<Source>,
+    /// The node whose event is being applied. Its effects do not return there.
+    pub via: Option<Arc<str>>,
+    /// The address of the expired message whose copy is being routed.
+    pub expiring: Option<Arc<str>>,
+    /// New addresses and queues. They are announced later in the turn, when it is known whether they are temporary.
+    pub created: VecDeque<(Subject, Option<Arc<str>>)>,
+    /// Events that were written with their cause, and are held on the mirror's queue until they are released or paged.
+    pub staged: VecDeque<(QueueId, MessageId)>,
+    /// The mirrored queues whose pages are being purged, each with the last message that is to be removed.
+    pub purges: OrderedMap<QueueId, MessageId>,
+    pub spans: Spans,
+    pub holds: Holds,
+}
+
+/// One mirror.
+#[derive(Debug)]
+pub(crate) struct Source {
+    /// The name of its connection.
+    pub name: Arc<str>,
+    pub settings: Mirror,
+    pub queue: QueueId,
+    /// The target's node id, once a link has been attached.
+    pub target: Option<Arc<str>>,
+    /// The connection of that link. It never waits for a mirror, since it could then not attach the link again.
+    pub connection: Option<ConnectionId>,
+    /// While the backlog is being sent: the last message that has been, in the order of addresses and then of ids. Later
+    /// messages cause no events, because the backlog will include them.
+    pub backlog: Option<(AddressId, MessageId)>,
+    /// Clients wait for the target: `sync` is set, and has not timed out.
+    pub is_sync: bool,
+    /// The latest event that the target has confirmed.
+    pub confirmed: MessageId,
+    /// No unconfirmed event is older than this, ms since 1970, as far as this run knows.
+    pub confirmed_time: u64,
+    /// The position of the latest command. No message may overtake it.
+    pub barrier: Position,
+}
+
+impl Source {
+    /// Whether it takes events about this address that have come from `via`.
+    pub fn takes(&self, state: &State, address: &str, via: Option<&str>) -> bool {
+        (via.is_none() || via != self.target.as_deref())
+            && self.settings.selects(address)
+            && state.queues.get(self.queue).is_some()
+    }
+
+    /// Whether the backlog has passed this message of an address.
+    pub fn has_passed(&self, address: AddressId, message: MessageId) -> bool {
+        self.backlog.is_none_or(|sent| (address, message) <= sent)
+    }
+
+    /// The events that the target has not confirmed, and the age of the oldest in milliseconds.
+    pub fn lag(&self, state: &State, wall: u64) -> (u64, u64) {
+        let events = state.message_count(self.queue);
+        let oldest = state
+            .queues
+            .get(self.queue)
+            .and_then(|it| it.entries().next());
+        let oldest = oldest.and_then(|(_, entry)| MirrorEvent::of(&entry.message));
+        let since = oldest.map_or(self.confirmed_time, |it| it.time);
+        (
+            events,
+            if events == 0 {
+                0
+            } else {
+                wall.saturating_sub(since)
+            },
+        )
+    }
+}
+
+impl MirrorWatch {
+    /// Whether the broker has a mirror.
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        !self.sources.is_empty()
+    }
+
+    /// Notes a new address or queue.
+    pub fn note_created(&mut self, subject: Subject) {
+        if self.is_on() {
+            self.created.push_back((subject, self.via.clone()));
+        }
+    }
+
+    /// Makes a client's next replies wait for the events that its command has caused.
+    #[cold]
+    pub(super) fn claim_events(&mut self, client: ConnectionId, now: Instant) {
+        if self.sources.iter().all(|it| it.connection != Some(client)) {
+            self.holds.claim(client, now);
+        }
+    }
+
+    /// Makes the client of the current command wait for this event of a mirror, if that is synchronous. The mirror of another
+    /// broker never waits: two of them would wait for each other.
+    pub fn await_event(&mut self, source: usize, event: MessageId) {
+        if self.sources[source].is_sync && self.via.is_none() {
+            self.holds.unclaimed = Some(event);
+        }
+    }
+}
+
+impl Context {
+    /// Whether mirrors concern this address: it is neither temporary nor one of the broker's own.
+    pub(crate) fn is_mirrored_address(&self, id: AddressId) -> bool {
+        let address = self.state.addresses.get(id);
+        address.is_some_and(|it| {
+            !it.record.temporary && !it.internal && is_announced(&self.settings, &it.record.name)
+        })
+    }
+
+    /// Likewise for a queue.
+    pub(crate) fn is_mirrored(&self, queue: &Queue) -> bool {
+        let is_lasting = !queue.is_temporary() && queue.owner().is_none();
+        let is_own = queue.is_internal() || queue.is_unroutable();
+        is_lasting && !is_own && self.is_mirrored_address(queue.address_id())
+    }
+
+    /// Marks a message that is about to get a new id, so that the other sites still recognise it.
+    pub(crate) fn keep_identity(&self, original: &Message, copy: &mut Message) {
+        let own = MirrorId {
+            origin: &self.node_id,
+            id: original.id.0,
+        };
+        let is_own = self.mirrors.is_on() && original.properties.mark().is_none();
+        if let Some(identity) = MirrorId::of(original).or(is_own.then_some(own)) {
+            copy.properties = identity.on(&copy.properties);
+        }
+    }
+
+    /// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
+    #[inline]
+    pub(crate) fn mirror_removal(
+        &mut self,
+        (queue, message): (QueueId, MessageId),
+        why: Departure,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.mirrors.is_on()
+            && let Some(entry) = self
+                .state
+                .queues
+                .get(queue)
+                .and_then(|it| it.entry(message))
+        {
+            let message = Arc::clone(&entry.message);
+            self.mirror_removal_of(queue, &message, why, unit, turn);
+        }
+    }
+
+    /// Likewise for a message that may be in a page.
+    pub(crate) fn mirror_removal_of(
+        &mut self,
+        queue: QueueId,
+        message: &Message,
+        why: Departure,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(source) = self.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+            source.confirmed = source.confirmed.max(message.id);
+            let time = MirrorEvent::of(message).map(|it| it.time);
+            source.confirmed_time = time.unwrap_or(turn.now.wall);
+            return;
+        }
+        let (origin, id) = (MirrorId::of(message), message.id);
+        let identity = origin.unwrap_or(MirrorId {
+            origin: "",
+            id: id.0,
+        });
+        self.mirror_departure((queue, id), (identity, message.durable), why, unit, turn);
+    }
+
+    /// Likewise for a message of which only the identity is known, and whether it is durable.
+    pub(crate) fn mirror_departure(
+        &mut self,
+        (queue, message): (QueueId, MessageId),
+        (identity, is_durable): (MirrorId<'_>, bool),
+        why: Departure,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(of) = self
+            .state
+            .queues
+            .get(queue)
+            .filter(|it| self.is_mirrored(it))
+        else {
+            return;
+        };
+        let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
+        let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
+        let via = self.mirrors.via.clone();
+        for index in 0..self.mirrors.sources.len() {
+            let source = &self.mirrors.sources[index];
+            let action = match why {
+                Departure::Acknowledged => Action::Acknowledge,
+                // Otherwise the backlog of the expiry address could bring a second copy.
+                Departure::Expired if source.backlog.is_none() => Action::Expire,
+                Departure::Expired | Departure::Killed => Action::Kill,
+                // The target's queue replaces its own messages.
+                Departure::Replaced => return,
+            };
+            if source.settings.acknowledgements
+                && source.has_passed(address_id, message)
+                && source.takes(&self.state, &address, via.as_deref())
+            {
+                let event = MirrorEvent {
+                    origin: identity.origin,
+                    id: identity.id,
+                    via: via.as_deref().unwrap_or_default(),
+                    queues: [&*name].into(),
+                    ..MirrorEvent::new(action, turn.now.wall)
+                };
+                let mut command = event.command(&address, Bytes::new());
+                command.durable = is_durable;
+                if let Some(id) = self.stage_event(index, command, unit, turn) {
+                    self.mirrors.await_event(index, id);
+                }
+            }
+        }
+    }
+
+    /// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
+    /// [`release_events`](crate::routing::mirror::release_events).
+    pub(crate) fn stage_event(
+        &mut self,
+        source: usize,
+        mut command: Message,
+        unit: &mut Unit,
+        turn: &mut Turn<'_>,
+    ) -> Option<MessageId> {
+        let (queue, id) = (
+            self.mirrors.sources[source].queue,
+            MessageId(self.new_id(turn)),
+        );
+        command.id = id;
+        let message = Arc::new(command);
+        match self.state.queues.get(queue)?.logs(&message) {
+            true => unit.push(Record::Message(MessageRecord {
+                message,
+                routes: [Route {
+                    queue,
+                    count: 0,
+                    scheduled: 0,
+                }]
+                .into(),
+            })),
+            false => self.state.put_on(queue, &message, 0, 0),
+        }
+        self.mirrors.staged.push_back((queue, id));
+        Some(id)
+    }
+
+    /// The record that stores an entry of a mirror's table.
+    pub(crate) fn entry_record(
+        &mut self,
+        table: Table,
+        key: Arc<str>,
+        value: &str,
+        turn: &mut Turn<'_>,
+    ) -> Record {
+        Record::ClusterEntry(ClusterEntry {
+            id: SettingId(self.new_id(turn)),
+            table,
+            key,
+            time: turn.now.wall,
+            value: value.into(),
+        })
+    }
+
+    /// The record that removes such an entry, if it exists.
+    pub(crate) fn entry_removal(&self, table: Table, key: &str) -> Option<Record> {
+        let entry = self.state.cluster_entries().of(table).get(key);
+        entry.map(|it| Record::SettingRemoved(it.id))
+    }
+}

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The addresses that the broker keeps for itself.
+
+use hind_model::advisory;
+use hind_model::site::mirror::QUEUE_PREFIX;
+
+use crate::retained::RESERVED;
+use crate::settings::ClusteredSettings;
+
+/// Whether other brokers learn of an address and its queues. They do not if it is one of the broker's own.
+pub(crate) fn is_announced(settings: &ClusteredSettings, address: &str) -> bool {
+    let management = &settings.management;
+    let own: [&str; 6] = [
+        &settings.cluster.internal_prefix,
+        &management.address,
+        &management.notification_address,
+        advisory::PREFIX,
+        RESERVED,
+        QUEUE_PREFIX,
+    ];
+    !own.iter()
+        .any(|own| !own.is_empty() && address.starts_with(own))
+}

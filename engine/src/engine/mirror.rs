@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The commands that concern mirrors.
+
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Send};
+use hind_model::event::{Block, Refusal};
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::terminus::TerminusCommand;
+
+use super::Engine;
+use crate::flow_control::refusal_without_replica;
+use crate::mirror::Applied;
+use crate::turn::Turn;
+
+impl Engine {
+    /// Sets up the mirrors of the configuration.
+    pub(super) fn deploy_mirrors(&mut self, turn: &mut Turn<'_>) {
+        self.mirrors
+            .deploy(&mut router!(self), &self.sites.settings, turn);
+    }
+
+    /// Returns a command, unless it has to wait behind the replies that a synchronous mirror delays. Deliveries do not wait
+    /// there, so they would overtake the reply to a command that starts them.
+    #[inline]
+    pub(super) fn await_mirror(&mut self, from: ConnectionId, command: Command) -> Option<Command> {
+        let starts_deliveries = matches!(
+            command,
+            Command::Consumer(_, ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_))
+                | Command::Terminus(_, TerminusCommand::Attach(_))
+                | Command::ClientSession(_, ClientSessionCommand::Attach(_))
+        );
+        if starts_deliveries && self.cx.block_behind_mirror(from) {
+            self.deferred.repeat(from, command);
+            return None;
+        }
+        Some(command)
+    }
+
+    /// Applies an event from another broker's mirror, and confirms it once its effect is durable.
+    pub(super) fn mirror_event(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        match self.try_mirror_event(from, session, &send, turn) {
+            Ok(false) => return self.deferred.repeat(from, Command::Send(session, send)),
+            Ok(true) => self.cx.answer(from, send.ticket, Ok(()), turn),
+            Err(refusal) => {
+                self.large.abort_upload_of(&mut self.cx, from, &send, turn);
+                self.mirrors.refuse(from, &refusal);
+                self.cx.answer(from, send.ticket, Err(refusal), turn);
+            }
+        }
+        // Whatever the policy of its address says, the source keeps the messages until there is space.
+        if self.flow.is_disk_full() {
+            turn.events
+                .extend(self.cx.blocks.begin(from, Block::DiskFull));
+        }
+        self.flow.block_without_replica(&mut self.cx, from, turn);
+    }
+
+    fn try_mirror_event(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        self.flow.check_disk_budget(&mut self.cx, &self.pages, turn);
+        self.mirrors.admit(&mut self.cx, (from, session), send)?;
+        refusal_without_replica(&self.cx, from, send).map_or(Ok(()), Err)?;
+        let mut body = None;
+        if let Some(upload) = send.upload {
+            let dropped = || Refusal::AddressFull(send.message.address.clone());
+            body = Some(
+                self.large
+                    .take_upload(&mut self.cx, from, upload)?
+                    .ok_or_else(dropped)?,
+            );
+        }
+        let to = Applied {
+            router: router!(self),
+            depager: &mut self.depager,
+            deletions: &mut self.deletions,
+        };
+        self.mirrors.receive(to, from, (send, body), turn)
+    }
+}

@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Gives a new mirror the messages that were there before it: address by address, and within one in the order of their ids.
+//!
+//! The pass follows an address until it has caught up with its producers; from then on routing makes the events. It pauses
+//! while the mirror's queue is long, so a backlog is not stored twice while the target is down.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+use hind_model::message::Message;
+use hind_model::site::mirror::MirrorId;
+
+use super::reader::{Found, PageReader, Read, Step, is_pending};
+use super::source::progress_record;
+use crate::address::pages::Page;
+use crate::context::Context;
+use crate::context::mirrors::Source;
+use crate::paging::Depager;
+use crate::routed::Routed;
+use crate::routing::Router;
+use crate::routing::mirror::send_event;
+use crate::turn::{Turn, Unit};
+
+/// The pass pauses while this many events wait for the target.
+const WINDOW: u64 = 4_096;
+
+/// The position of a pass within the pages of its address.
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    reader: Option<PageReader>,
+    read: VecDeque<Found>,
+}
+
+/// What comes next on an address.
+enum Next {
+    Message(Arc<Message>, Vec<QueueId>),
+    /// The disk is reading, or the budget has ended.
+    Later,
+    End,
+}
+
+impl Backlog {
+    pub fn complete(&mut self, read: Read<'_>) {
+        self.reader.iter_mut().for_each(|it| it.complete(read));
+    }
+
+    /// Whether [`Backlog::advance`] would make progress.
+    pub fn is_ready(&self, cx: &Context, source: &Source) -> bool {
+        source.backlog.is_some()
+            && !self.reader.as_ref().is_some_and(PageReader::is_waiting)
+            && cx.state.message_count(source.queue) < WINDOW
+    }
+
+    /// Makes the next events, atomically with the progress of the pass.
+    pub fn advance(
+        &mut self,
+        router: &mut Router<'_>,
+        index: usize,
+        depager: &mut Depager,
+        turn: &mut Turn<'_>,
+    ) {
+        let cx = &mut *router.cx;
+        let source = &cx.mirrors.sources[index];
+        let (before, queue) = (source.backlog, source.queue);
+        let room = WINDOW.saturating_sub(cx.state.message_count(queue));
+        let (mut events, mut sent) = (Vec::new(), before);
+        while let Some((address, after)) =
+            sent.filter(|_| !cx.is_exhausted() && (events.len() as u64) < room)
+        {
+            match self.next(cx, index, (address, after), depager, turn) {
+                Next::Later => break,
+                Next::End => {
+                    *self = Self::default();
+                    let next = cx.state.addresses.next_after(address);
+                    sent = next.map(|it| (it.record.id, MessageId(0)));
+                }
+                Next::Message(message, queues) => {
+                    sent = Some((address, after.max(message.id)));
+                    let event = event_of(cx, index, &message, &queues, turn.now.wall);
+                    events.extend(event.and_then(|it| Routed::moved(cx, it, (queue, 0), turn)));
+                    cx.spend(4);
+                }
+            }
+        }
+        cx.mirrors.sources[index].backlog = sent;
+        if sent != before || !events.is_empty() {
+            let mut unit = Unit::new();
+            events.iter().for_each(|it| it.records(&mut unit));
+            unit.push(progress_record(cx, index, turn));
+            cx.commit(None, &unit, true, turn);
+            events
+                .into_iter()
+                .for_each(|it| it.enqueue(cx, router.pages, None, turn));
+        }
+    }
+
+    /// The oldest message of the address that is newer than `after`, in memory or in a page, with its queues.
+    fn next(
+        &mut self,
+        cx: &mut Context,
+        index: usize,
+        (address, after): (AddressId, MessageId),
+        depager: &mut Depager,
+        turn: &mut Turn<'_>,
+    ) -> Next {
+        cx.spend(1);
+        if !cx.is_mirrored_address(address) {
+            return Next::End;
+        }
+        let of = cx.state.addresses.get(address);
+        let ids = of.map(|it| it.queues.clone()).unwrap_or_default();
+        // The messages on a wildcard address have addresses of their own.
+        let is_wildcard = of.is_some_and(|it| cx.settings.wildcard.is_wildcard(&it.record.name));
+        if !is_wildcard
+            && !of.is_some_and(|it| cx.mirrors.sources[index].settings.selects(&it.record.name))
+        {
+            return Next::End;
+        }
+        if !self.fill(cx, (address, after), depager, turn) {
+            return Next::Later;
+        }
+        cx.state.work.spend_each(ids.len() / 4);
+        let cx = &*cx;
+        let queues = || {
+            ids.iter()
+                .filter_map(|id| cx.state.queues.get(*id))
+                .filter(|it| cx.is_mirrored(it))
+        };
+        // A depaged message may be found here as well as in its page, and is then passed over in the page.
+        let in_memory = queues().filter_map(|it| it.entries_after(after).next());
+        let in_memory = in_memory.min_by_key(|(id, _)| *id).map(|(_, entry)| entry);
+        let is_older =
+            |it: &mut Found| in_memory.is_none_or(|entry| it.message.id <= entry.message.id);
+        let (message, place) = match (self.read.pop_front_if(is_older), in_memory) {
+            (Some(found), _) => (found.message, Some(found.place)),
+            (None, Some(entry)) => (Arc::clone(&entry.message), entry.paged),
+            (None, None) => return Next::End,
+        };
+        let page = place.and_then(|it| Some((cx.state.pages.get(it.page)?, it.index)));
+        let holders = queues().filter(|it| {
+            it.entry(message.id).is_some()
+                || page.is_some_and(|(page, index)| is_pending(page, it.id(), index))
+        });
+        let holders = holders.map(|it| it.id()).collect();
+        Next::Message(message, holders)
+    }
+
+    /// Reads until a paged message newer than `after` is at hand. Returns false if it is not known yet whether there is one.
+    fn fill(
+        &mut self,
+        cx: &mut Context,
+        (address, after): (AddressId, MessageId),
+        depager: &mut Depager,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        while self.read.is_empty() {
+            if cx.is_exhausted() {
+                return false;
+            }
+            let wanted =
+                |page: &Page, index| page.shares().any(|(_, it)| it.pending.contains(index));
+            let step =
+                (self.reader.as_mut()).map(|it| it.next(&mut cx.state, depager, wanted, turn));
+            let next = match step {
+                Some(Step::Waiting) => return false,
+                Some(Step::Messages(found)) => {
+                    self.read
+                        .extend(found.into_iter().filter(|it| it.message.id > after));
+                    continue;
+                }
+                Some(Step::End) => {
+                    let from = self.reader.as_ref().map_or(0, |it| it.page().0 + 1);
+                    cx.state.pages.after(address, PageId(from)).next()
+                }
+                // After a restart, the pages before that of the last message are done.
+                None => {
+                    let pages = || cx.state.pages.after(address, PageId(0));
+                    pages()
+                        .take_while(|(_, it)| it.first <= after)
+                        .last()
+                        .or_else(|| pages().next())
+                }
+            };
+            match next {
+                Some((page, _)) => self.reader = Some(PageReader::at(page, 0, 0)),
+                None => break,
+            }
+        }
+        true
+    }
+}
+
+/// The event for a message on these queues, unless the mirror does not want it.
+fn event_of(
+    cx: &Context,
+    index: usize,
+    message: &Message,
+    queues: &[QueueId],
+    wall: u64,
+) -> Option<Message> {
+    let source = &cx.mirrors.sources[index];
+    let is_from_there =
+        MirrorId::of(message).is_some_and(|it| Some(it.origin) == source.target.as_deref());
+    if queues.is_empty()
+        || is_from_there
+        || !source.settings.selects(split_fqqn(&message.address).0)
+    {
+        return None;
+    }
+    let names = queues
+        .iter()
+        .filter_map(|id| Some(&**cx.state.queues.get(*id)?.name()));
+    Some(send_event(cx, message, names.collect(), wall))
+}

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Finds a paged message by its identity.
+//!
+//! The [spans](crate::context::mirror_spans) name the page. That is read only as far as the message, and the messages that were
+//! passed are indexed. So acknowledgements in any order read each page once, and those in order need memory for one chunk.
+
+use std::sync::Arc;
+
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
+use hind_model::ordered::OrderedMap;
+use hind_model::site::mirror::MirrorId;
+
+use super::reader::{Found, PageReader, Read, Step, is_pending};
+use crate::context::Context;
+use crate::paging::Depager;
+use crate::storage::record::PagePlace;
+use crate::turn::Turn;
+
+/// The most messages in all indices, which is about 30 MB, and the most indices. An evicted page is read again.
+const MESSAGES_MAX: usize = 500_000;
+const INDICES_MAX: usize = 16_384;
+
+/// The outcome of a search.
+#[derive(Debug)]
+pub(super) enum Located {
+    /// Its id here, its place, and the message if that was asked for.
+    At(MessageId, PagePlace, Option<Arc<Message>>),
+    /// Search again after the next read.
+    Reading,
+    Nowhere,
+}
+
+/// The indices of the pages that acknowledgements have read.
+///
+/// *Invariant*: `messages` is the sum of the indices' lengths.
+#[derive(Debug, Default)]
+pub(super) struct Locator {
+    indices: OrderedMap<(PageId, QueueId), Index>,
+    messages: usize,
+    /// The latest chunk whose messages were needed themselves.
+    loaded: Vec<Found>,
+}
+
+/// The messages before the reader's position that were on one queue.
+#[derive(Debug)]
+struct Index {
+    reader: PageReader,
+    /// Reads an indexed message again.
+    loader: Option<PageReader>,
+    /// By their id at their origin, and their index in the page.
+    messages: OrderedMap<(u64, u32), Indexed>,
+}
+
+#[derive(Debug)]
+struct Indexed {
+    origin: Arc<str>,
+    id: MessageId,
+    offset: u64,
+}
+
+impl Index {
+    fn is_waiting(&self) -> bool {
+        self.reader.is_waiting() || self.loader.as_ref().is_some_and(PageReader::is_waiting)
+    }
+
+    fn add(&mut self, found: &[Found], node: &Arc<str>) {
+        let mut origin = Arc::clone(node);
+        for Found {
+            place,
+            offset,
+            message,
+        } in found
+        {
+            let (id, offset) = (message.id, *offset);
+            let identity = MirrorId::of(message).unwrap_or(MirrorId {
+                origin: node,
+                id: id.0,
+            });
+            if *origin != *identity.origin {
+                origin = identity.origin.into();
+            }
+            let origin = Arc::clone(&origin);
+            self.messages
+                .insert((identity.id, place.index), Indexed { origin, id, offset });
+        }
+    }
+}
+
+impl Locator {
+    pub fn complete(&mut self, read: Read<'_>) {
+        let ((page, _), _) = read;
+        let of_page = self
+            .indices
+            .range((page, QueueId(0))..=(page, QueueId(u64::MAX)));
+        for key in Vec::from_iter(of_page.map(|(key, _)| *key)) {
+            if let Some(index) = self.indices.get_mut(&key) {
+                index.reader.complete(read);
+                index.loader.iter_mut().for_each(|it| it.complete(read));
+            }
+        }
+    }
+
+    /// Searches the pages of a queue. A message that is found leaves the index. With `loads`, the result has the message.
+    pub fn locate(
+        &mut self,
+        cx: &mut Context,
+        depager: &mut Depager,
+        (queue, wanted): (QueueId, MirrorId<'_>),
+        loads: bool,
+        turn: &mut Turn<'_>,
+    ) -> Located {
+        let mut from = PageId(0);
+        while let Some(page) = next_candidate(cx, queue, wanted, from) {
+            self.make_room(cx, (page, queue));
+            match self.search(cx, depager, (page, queue), (wanted, loads), turn) {
+                Located::Nowhere => from = PageId(page.0 + 1),
+                located => return located,
+            }
+        }
+        Located::Nowhere
+    }
+
+    fn search(
+        &mut self,
+        cx: &mut Context,
+        depager: &mut Depager,
+        (page, queue): (PageId, QueueId),
+        (wanted, loads): (MirrorId<'_>, bool),
+        turn: &mut Turn<'_>,
+    ) -> Located {
+        let index = self.indices.entry((page, queue)).or_insert_with(|| Index {
+            reader: PageReader::at(page, 0, 0),
+            loader: None,
+            messages: OrderedMap::new(),
+        });
+        let is_wanted = |page: &_, index| is_pending(page, queue, index);
+        loop {
+            let mut known = index.messages.range((wanted.id, 0)..=(wanted.id, u32::MAX));
+            let known = known.find(|(_, it)| *it.origin == *wanted.origin);
+            let Some((key, id, offset)) = known.map(|(key, it)| (*key, it.id, it.offset)) else {
+                match index.reader.next(&mut cx.state, depager, is_wanted, turn) {
+                    Step::Waiting => return Located::Reading,
+                    Step::End => return Located::Nowhere,
+                    Step::Messages(found) => {
+                        self.messages += found.len();
+                        index.add(&found, &cx.node_id);
+                        self.loaded = if loads { found } else { Vec::new() };
+                    }
+                }
+                continue;
+            };
+            let place = PagePlace { page, index: key.1 };
+            let is_there = cx
+                .state
+                .pages
+                .get(page)
+                .is_some_and(|it| is_wanted(it, place.index));
+            let loaded = self.loaded.binary_search_by_key(&place, |it| it.place).ok();
+            let message = loaded.map(|at| Arc::clone(&self.loaded[at].message));
+            if is_there && loads && message.is_none() {
+                let loader = index
+                    .loader
+                    .get_or_insert_with(|| PageReader::at(page, place.index, offset));
+                match loader.next(&mut cx.state, depager, is_wanted, turn) {
+                    Step::Waiting => return Located::Reading,
+                    Step::Messages(found) => {
+                        // Without any, the message is longer than the chunk.
+                        index.loader.take_if(|_| !found.is_empty());
+                        self.loaded = found;
+                        continue;
+                    }
+                    // It cannot be read any more.
+                    Step::End => index.loader = None,
+                }
+            }
+            index.messages.remove(&key);
+            self.messages -= 1;
+            if is_there {
+                return Located::At(id, place, message);
+            }
+        }
+    }
+
+    /// Before an index is added or grows: drops those of deleted pages, and others at the limits.
+    fn make_room(&mut self, cx: &mut Context, kept: (PageId, QueueId)) {
+        if self.messages < MESSAGES_MAX && self.indices.contains_key(&kept) {
+            return;
+        }
+        cx.state.work.spend_each(self.indices.len() / 16);
+        let (mut count, messages) = (self.indices.len(), &mut self.messages);
+        self.indices.retain(|key, index| {
+            let is_needed = cx
+                .state
+                .pages
+                .get(key.0)
+                .is_some_and(|it| it.left(key.1) > 0);
+            let is_surplus = *messages >= MESSAGES_MAX || count >= INDICES_MAX;
+            let stays = *key == kept || index.is_waiting() && is_needed || is_needed && !is_surplus;
+            if !stays {
+                (count, *messages) = (count - 1, *messages - index.messages.len());
+            }
+            stays
+        });
+    }
+}
+
+/// The first page from `from` on that may have the message for the queue.
+fn next_candidate(
+    cx: &mut Context,
+    queue: QueueId,
+    wanted: MirrorId<'_>,
+    from: PageId,
+) -> Option<PageId> {
+    let address = cx.state.queues.get(queue)?.address_id();
+    let (is_own, own) = (*cx.node_id == *wanted.origin, MessageId(wanted.id));
+    let mut pages = cx.state.pages.after(address, from).peekable();
+    let (mut found, mut examined) = (None, 0);
+    while found.is_none()
+        && let Some((id, page)) = pages.next()
+    {
+        examined += 1;
+        // The ids of this broker rise from page to page.
+        let is_in_range =
+            is_own && page.first <= own && pages.peek().is_none_or(|(_, it)| it.first > own);
+        let may_have = page.left(queue) > 0 && (is_in_range || cx.mirrors.spans.covers(id, wanted));
+        found = may_have.then_some(id);
+    }
+    drop(pages);
+    cx.spend(examined / 8);
+    found
+}

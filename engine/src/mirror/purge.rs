@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Purges the pages of a mirrored queue message by message, because the target must be told of each.
+
+use hind_model::id::{MessageId, PageId, QueueId};
+
+use super::reader::{Found, PageReader, Read, Step, is_pending};
+use crate::context::Context;
+use crate::paging::Depager;
+use crate::queue::Place;
+use crate::queue::tally::Departure;
+use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::turn::{Turn, Unit};
+
+/// The purge that is under way, of those in [`MirrorWatch::purges`](crate::context::mirrors::MirrorWatch::purges): its
+/// queue, its last message and its position.
+#[derive(Debug, Default)]
+pub(super) struct Purge(Option<(QueueId, MessageId, PageReader)>);
+
+impl Purge {
+    pub fn complete(&mut self, read: Read<'_>) {
+        self.0.iter_mut().for_each(|(_, _, it)| it.complete(read));
+    }
+
+    pub fn is_ready(&self, cx: &Context) -> bool {
+        !cx.mirrors.purges.is_empty() && !self.0.as_ref().is_some_and(|(_, _, it)| it.is_waiting())
+    }
+
+    pub fn advance(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
+        while !cx.is_exhausted() {
+            let Some((&queue, &last)) = cx.mirrors.purges.first_key_value() else {
+                return;
+            };
+            let (queue, last, reader) = self
+                .0
+                .get_or_insert_with(|| (queue, last, PageReader::at(PageId(0), 0, 0)));
+            let (queue, last) = (*queue, *last);
+            match reader.next(
+                &mut cx.state,
+                depager,
+                |page, index| is_pending(page, queue, index),
+                turn,
+            ) {
+                Step::Waiting => return,
+                Step::Messages(found) => remove(
+                    cx,
+                    queue,
+                    found.iter().filter(|it| it.message.id <= last),
+                    turn,
+                ),
+                Step::End => match next_page(cx, queue, last, reader.page()) {
+                    Some(page) => *reader = PageReader::at(page, 0, 0),
+                    None => {
+                        self.0 = None;
+                        // Unless it was purged again meanwhile.
+                        if cx.mirrors.purges.get(&queue) == Some(&last) {
+                            cx.mirrors.purges.remove(&queue);
+                            cx.resume_queues(vec![queue]);
+                        }
+                    }
+                },
+            }
+        }
+    }
+}
+
+fn next_page(cx: &Context, queue: QueueId, last: MessageId, after: PageId) -> Option<PageId> {
+    let address = cx.state.queues.get(queue)?.address_id();
+    let mut pages = cx.state.pages.after(address, PageId(after.0 + 1));
+    let (id, page) = pages.find(|(_, it)| it.left(queue) > 0)?;
+    (page.first <= last).then_some(id)
+}
+
+fn remove<'a>(
+    cx: &mut Context,
+    queue: QueueId,
+    found: impl Iterator<Item = &'a Found>,
+    turn: &mut Turn<'_>,
+) {
+    let mut unit = Unit::new();
+    for Found { place, message, .. } in found {
+        let entry = cx
+            .state
+            .queues
+            .get(queue)
+            .and_then(|it| it.entry(message.id));
+        match entry.map(|it| it.place) {
+            Some(Place::Delivering) => {}
+            Some(_) => remove_message(cx, queue, message.id, Departure::Killed, &mut unit, turn),
+            // The purge has counted it when it began.
+            None => {
+                cx.mirror_removal_of(queue, message, Departure::Killed, &mut unit, turn);
+                remove_paged(&mut cx.state, queue, *place, message.id, &mut unit, turn);
+            }
+        }
+    }
+    cx.commit(None, &unit, false, turn);
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Finds the messages in a queue's memory by the identity that they have at other sites.
+
+use hind_model::id::MessageId;
+use hind_model::ordered::OrderedSet;
+use hind_model::site::mirror::MirrorId;
+
+use super::Queue;
+
+/// The marked messages of a queue, each as its id at its origin and its id here.
+pub(super) type Mirrored = OrderedSet<(u64, MessageId)>;
+
+impl Queue {
+    /// Whether it has had a mirrored message in memory since the broker started.
+    pub(crate) fn has_had_mirrored(&self) -> bool {
+        self.mirrored.is_some()
+    }
+
+    /// The oldest message in memory with this identity. `node` is this broker's id.
+    pub(crate) fn find_mirrored(&self, wanted: MirrorId<'_>, node: &str) -> Option<MessageId> {
+        let mark_of = |id| Some(MirrorId::of(&self.entries.get(id)?.message));
+        let own = MessageId(wanted.id);
+        if wanted.origin == node && mark_of(own) == Some(None) {
+            return Some(own);
+        }
+        let range = (wanted.id, MessageId(0))..=(wanted.id, MessageId(u64::MAX));
+        let mut found = self.mirrored.as_ref()?.range(range).map(|(_, id)| *id);
+        found.find(|id| mark_of(*id) == Some(Some(wanted)))
+    }
+}
