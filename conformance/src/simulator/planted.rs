@@ -60,6 +60,10 @@ pub enum Planted {
     DropsMovedMessages,
     /// The queued messages of an MQTT session lose their mark on the way to another node, which ignores them.
     MovesSessionWithoutMessages,
+    /// A message from another site is confirmed as it arrives. The same as a link that does not wait for the disk.
+    ConfirmsBeforeStoring,
+    /// A mirror confirms some acknowledgements and ignores them. The same as one that gives up looking for the message.
+    MirrorSkipsAcknowledgements,
     /// To a replica that has been replaced, a passive third broker seems to be its last peer, and to consent. The same as
     /// an election in which the vote of any broker counts.
     ElectsReplacedReplica,
@@ -69,7 +73,7 @@ pub enum Planted {
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 22] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -88,6 +92,8 @@ impl Planted {
         Self::ChangesDuplicateIdAtFailover,
         Self::DropsMovedMessages,
         Self::MovesSessionWithoutMessages,
+        Self::ConfirmsBeforeStoring,
+        Self::MirrorSkipsAcknowledgements,
         Self::ElectsReplacedReplica,
         Self::TakesClosedPortForDeath,
     ];
@@ -131,6 +137,8 @@ impl Planted {
                 | Self::ChangesDuplicateIdAtFailover
                 | Self::DropsMovedMessages
                 | Self::MovesSessionWithoutMessages
+                | Self::ConfirmsBeforeStoring
+                | Self::MirrorSkipsAcknowledgements
         )
     }
 
@@ -156,6 +164,8 @@ impl Planted {
             | Self::ChangesDuplicateIdAtFailover
             | Self::DropsMovedMessages
             | Self::MovesSessionWithoutMessages
+            | Self::ConfirmsBeforeStoring
+            | Self::MirrorSkipsAcknowledgements
             | Self::ElectsReplacedReplica
             | Self::TakesClosedPortForDeath => {}
             Self::ForgetsAcknowledgements

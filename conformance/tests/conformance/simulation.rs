@@ -452,6 +452,29 @@ fn a_scale_down_under_faults_delivers_each_message_once_for_all_seeds() {
 }
 
 #[test]
+fn federation_and_amqp_bridges_under_faults_lose_nothing_for_all_seeds() {
+    let expected = [
+        "crossed.by_bridge",
+        "crossed.to_queue",
+        "crossed.to_subscription",
+        "cluster.large_crossed",
+    ];
+    assert_met(
+        &pass_kinds(&[cluster::FIRST_FEDERATION_SEED], &expected),
+        &expected,
+    );
+}
+
+#[test]
+fn a_mirror_under_faults_comes_to_equal_its_source_for_all_seeds() {
+    let expected = ["check.mirrors_equal", "crossed.by_mirror"];
+    assert_met(
+        &pass_kinds(&[cluster::FIRST_MIRROR_SEED], &expected),
+        &expected,
+    );
+}
+
+#[test]
 fn a_forwarded_message_costs_the_same_bytes_in_a_larger_cluster() {
     let [small, large] = [2, 4].map(cluster::growth::traffic);
     assert_eq!(large.connections, 6 * small.connections);
@@ -607,6 +630,21 @@ fn planted_bugs_in_forwarding_are_found() {
             Planted::MovesSessionWithoutMessages,
             cluster::FIRST_ROAMING_SEED,
             "no_loss",
+        ),
+        (
+            Planted::ConfirmsBeforeStoring,
+            cluster::FIRST_FEDERATION_SEED,
+            "no_loss",
+        ),
+        (
+            Planted::ConfirmsBeforeStoring,
+            cluster::FIRST_MIRROR_SEED,
+            "mirror",
+        ),
+        (
+            Planted::MirrorSkipsAcknowledgements,
+            cluster::FIRST_MIRROR_SEED,
+            "mirror",
         ),
     ] {
         assert_found(planted, first..first + PLANTED_BUDGET, |seed| {

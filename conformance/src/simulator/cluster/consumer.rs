@@ -16,6 +16,7 @@ use super::hosts::Hosts;
 use super::model::{self, Arrival, Model};
 use super::places::{self, AUTO, COLOURS, SORTED, Stage};
 use super::session::{self, CONSUMER, SESSION};
+use super::sites::Sites;
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 
@@ -33,6 +34,12 @@ pub(super) enum Duty {
     Drain,
     /// Stay away.
     Leave,
+}
+
+impl Duty {
+    pub fn draining_if(is_wanted: bool) -> Self {
+        if is_wanted { Self::Drain } else { Self::Leave }
+    }
 }
 
 #[derive(Debug)]
@@ -89,7 +96,9 @@ impl Consumer {
             Some(_) if is_roaming => {
                 self.disconnect(hosts);
                 let place = &mut model.places[self.place];
-                let is_on_one_node = place.is_subscription() && place.node != hosts.layout.leaver;
+                let is_on_one_node = place.is_subscription() && place.node != hosts.layout.leaver
+ // A federated address is linked for all of its queues, so no queue can be promised the link of one that is being deleted.
+ && !matches!(hosts.layout.sites, Some(Sites::Federated { .. }));
                 if is_on_one_node && place.stage == Stage::Known && hosts.random.chance(8) {
                     place.stage = Stage::Deleting;
                 }
@@ -323,6 +332,7 @@ fn count_crossing(hosts: &mut Hosts, model: &Model, arrival: Arrival, is_large: 
     let is_two_hops = layout.is_chain() && sent.node.abs_diff(arrival.node) == 2;
     hosts.counters.hit(match sent.address {
         places::BRIDGE_OUT => "crossed.by_bridge",
+        _ if layout.mirror_drain().is_some() => "crossed.by_mirror",
         _ if is_two_hops => "crossed.two_hops",
         places::TOPIC => "crossed.to_subscription",
         places::GROUPED => "crossed.to_group",

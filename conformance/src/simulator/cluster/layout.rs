@@ -6,7 +6,11 @@ use std::time::Duration;
 use hind_model::address::settings::AddressFullPolicy;
 use hind_model::ha::cluster::MessageLoadBalancing;
 
-use super::{FIRST_FORGETTING_SEED, FIRST_FULL_SEED, FIRST_ROAMING_SEED, FIRST_SCALE_DOWN_SEED};
+use super::sites::{self, Sites};
+use super::{
+    FIRST_FEDERATION_SEED, FIRST_FORGETTING_SEED, FIRST_FULL_SEED, FIRST_MIRROR_SEED,
+    FIRST_ROAMING_SEED, FIRST_SCALE_DOWN_SEED,
+};
 use crate::simulator::random::Random;
 
 /// Which nodes connect to which.
@@ -78,6 +82,8 @@ pub(super) struct Layout {
     /// The target of the Core bridge has the limit and the policy of `tight`, and more messages go to both.
     pub is_crowded: bool,
     pub has_devices: bool,
+    /// Set if the nodes are separate sites.
+    pub sites: Option<Sites>,
     pub allows_failback: bool,
     pub has_large_messages: bool,
     pub has_transactions: bool,
@@ -97,6 +103,8 @@ impl Layout {
             layout.shape = Shape::Mesh;
         }
         let has_leaver = match seed {
+            FIRST_MIRROR_SEED.. => return layout.into_sites(Sites::mirrored(random)),
+            FIRST_FEDERATION_SEED.. => return layout.into_sites(Sites::federated(random)),
             FIRST_SCALE_DOWN_SEED.. => true,
             FIRST_ROAMING_SEED.. => {
                 layout.has_devices = true;
@@ -158,6 +166,7 @@ impl Layout {
             forgotten: None,
             is_crowded: false,
             has_devices: false,
+            sites: None,
             allows_failback: random.chance(50),
             has_large_messages: random.chance(50),
             has_transactions: random.chance(50),
@@ -169,6 +178,25 @@ impl Layout {
         );
         layout.has_grouping = shares_load && shape != Shape::Chain && random.chance(35);
         layout
+    }
+
+    /// Federation moves a message to wherever its consumer is, as redistribution does.
+    fn into_sites(mut self, sites: Sites) -> Self {
+        self.pairs.truncate(sites::NODES);
+        Self {
+            shape: Shape::Mesh,
+            balancing: MessageLoadBalancing::OnDemand,
+            redistribution_delay: Some(Duration::ZERO),
+            has_bridge: sites.drained_at().is_none(),
+            has_grouping: false,
+            sites: Some(sites),
+            ..self
+        }
+    }
+
+    /// For mirrors: the node whose consumers empty the queues.
+    pub fn mirror_drain(&self) -> Option<usize> {
+        self.sites?.drained_at()
     }
 
     /// Prepares the second node for leaving, and returns it. A group would move with its messages.
@@ -190,6 +218,7 @@ impl Layout {
             forgotten: None,
             is_crowded: false,
             has_devices: false,
+            sites: None,
             allows_failback: false,
             has_large_messages: false,
             has_transactions: false,

@@ -3,13 +3,13 @@
 //! other.
 //!
 //! ```text
-//! seed ─▶ layout ─▶ hosts: machines with a process and a disk; links that carry Core; replication links
+//! seed ─▶ layout ─▶ hosts: machines with a process and a disk; links that carry Core or AMQP; replication links
 //!                     ▲ commands    │ events                ▲
 //!                     │             ▼                       │
 //!                   producers, consumers ─▶ model        faults
 //! ```
 //!
-//! Start reading at `run.rs`. Between nodes, the real outgoing machine talks to the real Core server machine. Clients
+//! Start reading at `run.rs`. Between nodes, the real outgoing machine talks to the real server machine. Clients
 //! send engine commands, because each protocol has seeds of its own. Only the MQTT clients that roam send packets.
 
 mod consumer;
@@ -27,6 +27,7 @@ mod producer;
 mod run;
 mod session;
 mod settings;
+mod sites;
 mod view;
 
 pub(super) use run::run;
@@ -45,6 +46,12 @@ pub const FIRST_ROAMING_SEED: u64 = 64_000_000;
 
 /// The first seed of a cluster in which a node scales down.
 pub const FIRST_SCALE_DOWN_SEED: u64 = 65_000_000;
+
+/// The first seed of sites that are joined by federation and an AMQP bridge.
+pub const FIRST_FEDERATION_SEED: u64 = 66_000_000;
+
+/// The first seed of sites that are joined by mirrors.
+pub const FIRST_MIRROR_SEED: u64 = 67_000_000;
 
 /// Whether this seed simulates a cluster.
 pub fn is_in(seed: u64) -> bool {

@@ -11,6 +11,7 @@ use hind_model::id::MessageId;
 
 use super::layout::Layout;
 use super::places::{Place, Stage};
+use super::sites::Sites;
 use crate::simulator::check::Violation;
 
 /// What the producer knows of a message.
@@ -98,7 +99,11 @@ impl Model {
             places,
             messages: Vec::new(),
             processes_ended: 0,
-            repeatable: 0,
+            // Federation and AMQP bridges deliver at least once.
+            repeatable: match layout.sites {
+                Some(Sites::Federated { .. }) => usize::MAX,
+                _ => 0,
+            },
             receipts: BTreeMap::new(),
             sequences: BTreeMap::new(),
             groups: BTreeMap::new(),

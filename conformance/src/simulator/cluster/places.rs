@@ -57,9 +57,14 @@ pub(super) struct Place {
 }
 
 impl Place {
-    /// Whether a node has the queue, or can get it by a scale-down.
+    /// Whether a node has the queue, or can get it by a scale-down or a mirror.
     pub fn may_be_on(&self, node: usize, layout: &Layout) -> bool {
-        self.node.is_none_or(|it| it == node) || node == 0 && self.node == layout.leaver
+        match layout.mirror_drain() {
+            Some(drained) => node == 0 || node == drained,
+            None => {
+                self.node.is_none_or(|it| it == node) || node == 0 && self.node == layout.leaver
+            }
+        }
     }
 
     /// Whether a client creates and deletes it.
@@ -104,7 +109,7 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
         places.push(Place {
             source: BRIDGE_OUT,
             node: Some(layout.nodes() - 1),
-            is_ordered: true,
+            is_ordered: layout.sites.is_none(),
             ..everywhere(BRIDGE_IN, BRIDGE_IN, true)
         });
     }
@@ -115,11 +120,11 @@ pub(super) fn drawn(layout: &Layout, random: &mut Random) -> Vec<Place> {
             source: TOPIC,
             // The subscriptions of a forgotten node end.
             node: Some(random.index(layout.nodes()))
-                .filter(|it| Some(*it) != layout.forgotten)
+                .filter(|it| Some(*it) != layout.forgotten && layout.mirror_drain().is_none())
                 .or(Some(0)),
             colour: random.chance(30).then(|| random.pick(&COLOURS)),
             stage: Stage::Planned,
-            is_ordered: layout.leaver.is_none(),
+            is_ordered: layout.leaver.is_none() && layout.sites.is_none(),
         });
     }
     places

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use hind_ha::Node;
 use hind_model::command::{Command, ConsumerCommand, Deliveries, Outcome, Settle};
 use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
 use hind_model::outgoing::{Dial, Task};
+use hind_model::site::mirror::MirrorEvent;
 
 use super::layout::Broker;
 use super::places::{TIGHT, TIGHT_MAX};
@@ -45,6 +47,25 @@ pub(super) fn change_event(planted: Option<Planted>, event: &mut Event) -> Optio
         }
         _ => None,
     }
+}
+
+/// Applies [`Planted::ConfirmsBeforeStoring`] or [`Planted::MirrorSkipsAcknowledgements`] to what another site has sent. Returns
+/// the requests that are confirmed at once.
+pub(super) fn confirm_early(planted: Option<Planted>, commands: &mut Vec<Command>) -> Vec<Ticket> {
+    let mut confirmed = Vec::new();
+    commands.retain_mut(|command| {
+        let Command::Send(_, send) = command else {
+            return true;
+        };
+        let is_skipped = planted == Some(Planted::MirrorSkipsAcknowledgements)
+            && MirrorEvent::of(&send.message)
+                .is_some_and(|it| it.action.is_removal() && it.id % 16 == 0);
+        if is_skipped || planted == Some(Planted::ConfirmsBeforeStoring) {
+            confirmed.extend(send.ticket.take());
+        }
+        !is_skipped
+    });
+    confirmed
 }
 
 /// Applies [`Planted::DropsMovedMessages`] or [`Planted::MovesSessionWithoutMessages`] to what another broker has sent.

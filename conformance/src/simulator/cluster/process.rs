@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A broker process of a simulated cluster: a `Node`, and the Core machines of its connections to other brokers.
+//! A broker process of a simulated cluster: a `Node`, and the machines of its connections to other brokers.
 //!
 //! The process queues what it requests as [`Action`]s. The host executes them one by one, so a crash can fall between any two.
 
@@ -17,8 +17,9 @@ use hind_ha::peer::PeerRequest;
 use hind_ha::{ClusteredSettings, Node, Seed};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
-use hind_model::outgoing::{Dial, OutgoingId};
+use hind_model::outgoing::{Dial, OutgoingId, Task};
 use hind_model::protocol::{Close, Connection, Outbound};
+use hind_model::site::{SiteSettings, Wire};
 use hind_model::time::Now;
 use hind_model::topology::Topology;
 
@@ -73,13 +74,15 @@ pub(super) struct Process {
 
 impl Process {
     pub fn new(
-        settings: ClusteredSettings,
+        (settings, sites): (ClusteredSettings, SiteSettings),
         seed: Seed,
         work_budget: u64,
         planted: Option<Planted>,
     ) -> Self {
         Self {
-            node: Node::clustered(settings, seed).with_work_budget(work_budget),
+            node: Node::clustered(settings, seed)
+                .with_sites(Arc::new(sites))
+                .with_work_budget(work_budget),
             work_budget,
             core: Arc::new(settings::core()),
             topology: None,
@@ -103,11 +106,20 @@ impl Process {
     }
 
     /// Accepts a connection of another broker.
-    pub fn accept(&mut self, now: Now, id: ConnectionId) {
+    pub fn accept(&mut self, now: Now, id: ConnectionId, is_amqp: bool) {
         let node_id = self.node.identity().map(|it| it.node_id.to_string());
         let node_id = node_id.unwrap_or_default().into();
-        let machine = hind_core::Connection::new(Arc::clone(&self.core), node_id, now);
-        self.join((id, "CORE"), Box::new(machine), None);
+        if is_amqp {
+            let machine = hind_amqp::Connection::new(Arc::new(settings::amqp()), node_id, id.0);
+            self.join(
+                (id, "AMQP"),
+                Box::new(machine.with_tunnelling(hind_core::tunnelling())),
+                None,
+            );
+        } else {
+            let machine = hind_core::Connection::new(Arc::clone(&self.core), node_id, now);
+            self.join((id, "CORE"), Box::new(machine), None);
+        }
         self.pass_topology(now, id);
         self.run_turns(now);
     }
@@ -130,9 +142,21 @@ impl Process {
             return;
         };
         let (attempt, mut out) = (dial.id, Outbound::default());
-        let options = hind_core::outgoing::Options::default();
-        let machine = hind_core::outgoing::connection(&dial, &options, now, &mut out);
-        self.join((id, "CORE"), machine, Some(attempt));
+        if is_amqp(&dial) {
+            let (options, sasl) = (Arc::new(settings::amqp()), Default::default());
+            let machine =
+                hind_amqp::outgoing::connection(&dial, options, sasl, id.0, now, &mut out);
+            // Half of the connections convert their messages to AMQP.
+            let machine = match id.0 % 4 < 2 {
+                true => machine.with_tunnelling(hind_core::tunnelling()),
+                false => machine,
+            };
+            self.join((id, "AMQP"), machine, Some(attempt));
+        } else {
+            let options = hind_core::outgoing::Options::default();
+            let machine = hind_core::outgoing::connection(&dial, &options, now, &mut out);
+            self.join((id, "CORE"), machine, Some(attempt));
+        }
         self.apply(now, id, out);
         self.pass_topology(now, id);
         self.run_turns(now);
@@ -293,8 +317,12 @@ impl Process {
         for command in &mut out.commands {
             planted::change_command(self.planted, &self.node, command);
         }
+        let confirmed = planted::confirm_early(self.planted, &mut out.commands);
         if !out.commands.is_empty() {
             self.inputs.push_back(Input::Client(id, out.commands));
+        }
+        for ticket in confirmed {
+            self.event(now, id, Event::Done(ticket));
         }
         if let Some(login) = out.login {
             let identity = settings::identity(&login.credentials);
@@ -344,6 +372,11 @@ impl Process {
         let commands = effects.doors.into_iter().map(Action::Host);
         self.actions.extend(disk.chain(commands));
     }
+}
+
+/// Whether an attempt speaks AMQP, and not Core.
+pub(super) fn is_amqp(dial: &Dial) -> bool {
+    matches!(&dial.task, Task::Site(it) if it.connection.wire == Wire::Amqp)
 }
 
 fn introduction(id: ConnectionId, protocol: &'static str) -> Input {

@@ -110,7 +110,8 @@ impl Producer {
             (bridged, BRIDGE_OUT),
             (3 * u64::from(layout.has_grouping), GROUPED),
         ]);
-        let is_durable = random.chance(90);
+        // A restart takes the other messages from only one side of a mirror.
+        let is_durable = random.chance(90) || layout.mirror_drain().is_some();
         // An address that is deleted forgets its duplicate ids.
         let may_be_resent =
             may_be_resent && is_durable && address != AUTO && layout.keeps_all_ids();

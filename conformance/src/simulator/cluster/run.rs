@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::site::mirror::is_mirror_queue;
+
 use super::consumer::{Consumer, Duty};
 use super::devices::Devices;
 use super::faults::Faults;
@@ -12,7 +14,7 @@ use super::layout::Layout;
 use super::model::Model;
 use super::places::{self, ORDERS, Stage};
 use super::producer::Producer;
-use super::view;
+use super::{sites, view};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
@@ -88,7 +90,11 @@ impl Run {
             let nodes = (0..layout.nodes()).filter(|node| place.may_be_on(*node, &layout));
             consumers.extend(nodes.map(|node| Consumer::new(index, node)));
         }
-        let producers = (0..=layout.nodes()).map(|it| Producer::new(it, it % layout.nodes()));
+        let sending = layout.mirror_drain().map_or(layout.nodes(), |_| 1);
+        for consumer in consumers.iter_mut().filter(|it| it.node >= sending) {
+            consumer.duty = Duty::Leave;
+        }
+        let producers = (0..=layout.nodes()).map(|it| Producer::new(it, it % sending));
         Self {
             producers: producers.collect(),
             consumers,
@@ -103,6 +109,7 @@ impl Run {
 
     fn phases(&mut self) -> Result<(), Violation> {
         self.work()?;
+        self.compare_mirrors()?;
         self.drain()?;
         let promises = self.model.check_arrivals()?;
         self.model.check_order()?;
@@ -119,7 +126,7 @@ impl Run {
             counters.group("crossed"),
             counters.get("cluster.process_ended"),
         );
-        if promises < MESSAGES as u64 / 4 || crossed == 0 {
+        if promises < MESSAGES as u64 / 4 || crossed == 0 && self.hosts.layout.sites.is_none() {
             let what = format!("only {promises} promises, {crossed} crossings, {ended} restarts");
             return Err(Violation::new("whole_run", what));
         }
@@ -162,13 +169,39 @@ impl Run {
         Ok(())
     }
 
+    /// Without producers and consumers, each mirror must come to hold as many messages as its source.
+    fn compare_mirrors(&mut self) -> Result<(), Violation> {
+        if self.hosts.layout.mirror_drain().is_none() {
+            return Ok(());
+        }
+        self.assign(|_| Duty::Leave);
+        self.await_quiet("the mirrors equal their source", |run| {
+            let (hosts, mut queues) = (
+                &run.hosts,
+                view::brokers(&run.hosts).map(|(_, it)| it.engine().state()),
+            );
+            let lags = queues.any(|state| {
+                let mut all = state.queues.iter();
+                all.any(|it| is_mirror_queue(it.name()) && state.message_count(it.id()) > 0)
+            });
+            let lag = lags.then(|| Violation::new("stuck", "a mirror has events left".to_owned()));
+            view::down(hosts)
+                .or(lag)
+                .or_else(|| sites::unequal_mirror(hosts, &run.model.places))
+        })?;
+        self.hosts.counters.hit("check.mirrors_equal");
+        Ok(())
+    }
+
     /// Empties all queues. Where messages are redistributed, one node's consumer must get all of a queue.
     fn drain(&mut self) -> Result<(), Violation> {
         let layout = &self.hosts.layout;
         let only = (layout.redistributes() && !layout.is_chain())
             .then(|| self.hosts.random.index(layout.nodes()));
         let orders = self.model.places.iter().position(|it| &*it.queue == ORDERS);
+        let mirror = layout.mirror_drain();
         self.assign(|it| match only {
+            _ if let Some(node) = mirror => Duty::draining_if(it.node == node),
             Some(node) if Some(it.place) == orders && it.node != node => Duty::Leave,
             _ => Duty::Drain,
         });
@@ -184,7 +217,8 @@ impl Run {
         for machine in 0..self.hosts.machines.len() {
             self.hosts.crash(machine, Crash::PowerLoss);
         }
-        self.assign(|_| Duty::Drain);
+        let mirror = self.hosts.layout.mirror_drain();
+        self.assign(|it| Duty::draining_if(mirror.is_none_or(|node| node == it.node)));
         self.await_rest("the cluster has restarted")
     }
 
@@ -200,6 +234,15 @@ impl Run {
 
     /// Runs until the cluster has been at rest for a while.
     fn await_rest(&mut self, goal: &str) -> Result<(), Violation> {
+        self.await_quiet(goal, Self::unrest)
+    }
+
+    /// Runs until there has been no `unrest` for a while.
+    fn await_quiet(
+        &mut self,
+        goal: &str,
+        unrest: fn(&Self) -> Option<Violation>,
+    ) -> Result<(), Violation> {
         const QUIET: u64 = 200 * MILLISECOND;
         let what = format_args!("waits until {goal}");
         self.hosts
@@ -207,7 +250,7 @@ impl Run {
             .line(self.hosts.now, format_args!("world"), what);
         let mut since = self.hosts.now;
         self.run_until(|run| {
-            let unrest = run.unrest();
+            let unrest = unrest(run);
             if unrest.is_some() {
                 since = run.hosts.now;
             }

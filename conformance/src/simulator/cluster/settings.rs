@@ -27,13 +27,13 @@ use super::places::{
 use crate::simulator::settings::{LARGE_FROM, ROLE, SEGMENT};
 
 /// Short enough for a partition to outlast them.
-const TIMEOUTS: Timeouts = Timeouts {
+pub(super) const TIMEOUTS: Timeouts = Timeouts {
     check_period: Duration::from_millis(500),
     connection_ttl: Some(Duration::from_millis(1_500)),
     call_timeout: Duration::from_secs(1),
 };
 
-const RETRY: Retry = Retry {
+pub(super) const RETRY: Retry = Retry {
     interval: Duration::from_millis(50),
     multiplier: Factor::from_millionths(2_000_000),
     max_interval: Duration::from_millis(400),
@@ -64,7 +64,10 @@ pub(super) fn node(layout: &Layout, broker: Broker) -> Clustered<NodeSettings> {
         address: (!is_pair).then(|| broker.address().into()),
         ..NodeSettings::default()
     };
-    let cluster = cluster(layout, broker);
+    let cluster = match layout.sites {
+        Some(_) => ClusterSettings::default(),
+        None => cluster(layout, broker),
+    };
     Clustered { base, cluster }
 }
 
@@ -73,6 +76,18 @@ pub(super) fn core() -> hind_core::Options {
     hind_core::Options {
         cluster_user: Some(credentials("member")),
         ..hind_core::Options::default()
+    }
+}
+
+/// The options of every AMQP connection between two sites.
+pub(super) fn amqp() -> hind_amqp::Options {
+    hind_amqp::Options {
+        credits: 40,
+        low_credits: 10,
+        large_message_bytes_min: Some(LARGE_FROM),
+        frame_size_max: 2_048,
+        idle_time_out: TIMEOUTS.connection_ttl,
+        ..hind_amqp::Options::default()
     }
 }
 
@@ -88,7 +103,7 @@ pub(super) fn identity(login: &Credentials) -> Identity {
     }
 }
 
-fn credentials(user: &str) -> Credentials {
+pub(super) fn credentials(user: &str) -> Credentials {
     Credentials {
         user: Some(user.to_owned()),
         password: Some("secret".to_owned()),
@@ -170,7 +185,7 @@ fn cluster(layout: &Layout, broker: Broker) -> ClusterSettings {
     }
 }
 
-fn brokers_of(layout: &Layout, node: usize) -> Peers {
+pub(super) fn brokers_of(layout: &Layout, node: usize) -> Peers {
     let brokers = layout.brokers().filter(|it| it.node == node);
     Peers::Static {
         connectors: brokers.map(connector).collect(),

@@ -10,6 +10,7 @@ use super::consumer::Consumer;
 use super::device;
 use super::hosts::Hosts;
 use super::places::{BRIDGE_OUT, Place};
+use super::sites;
 use crate::simulator::check::Violation;
 
 /// Whether this is the name of a store-and-forward queue.
@@ -22,7 +23,7 @@ pub(super) fn brokers(hosts: &Hosts) -> impl Iterator<Item = (usize, &Node)> {
     (0..hosts.layout.nodes()).filter_map(|node| Some((node, hosts.node(node)?)))
 }
 
-fn node_id(broker: &Node) -> &str {
+pub(super) fn node_id(broker: &Node) -> &str {
     broker.engine().topology().map_or("?", |it| &it.node_id)
 }
 
@@ -37,6 +38,12 @@ pub(super) fn routes_in_flight(hosts: &Hosts) -> Vec<(usize, usize)> {
         {
             if &**name == BRIDGE_OUT {
                 routes.push((from, hosts.layout.nodes() - 1));
+            } else if hosts.layout.sites.is_some() {
+                routes.extend(
+                    (0..hosts.layout.nodes())
+                        .filter(|to| *to != from)
+                        .map(|to| (from, to)),
+                );
             } else if is_forwarding(name) {
                 let targets = brokers(hosts).filter(|(_, it)| name.ends_with(node_id(it)));
                 routes.extend(targets.map(|(to, _)| (from, to)));
@@ -46,13 +53,19 @@ pub(super) fn routes_in_flight(hosts: &Hosts) -> Vec<(usize, usize)> {
     routes
 }
 
+/// A broker that is down.
+pub(super) fn down(hosts: &Hosts) -> Option<Violation> {
+    let down = hosts.machines.iter().find(|it| it.process.is_none())?;
+    Some(Violation::new(
+        "liveness",
+        format!("{:?} is down", down.broker),
+    ))
+}
+
 /// A node that is down, or a queue that is not empty. Store-and-forward queues count like any other.
 pub(super) fn leftover(hosts: &Hosts) -> Option<Violation> {
-    if let Some(down) = hosts.machines.iter().find(|it| it.process.is_none()) {
-        return Some(Violation::new(
-            "liveness",
-            format!("{:?} is down", down.broker),
-        ));
+    if let Some(down) = down(hosts) {
+        return Some(down);
     }
     (0..hosts.layout.nodes()).find_map(|node| {
         let Some(broker) = hosts.node(node) else {
@@ -81,6 +94,10 @@ pub(super) fn bindings(broker: &Node) -> BTreeMap<Arc<str>, usize> {
 
 /// Whether each node that reaches a subscription has stored its binding.
 pub(super) fn is_known_everywhere(hosts: &Hosts, place: &Place) -> bool {
+    if hosts.layout.sites.is_some() {
+        return hosts.layout.mirror_drain().is_some()
+            || sites::is_federated_everywhere(hosts, place);
+    }
     let Some((owner, broker)) = place.node.and_then(|it| Some((it, hosts.node(it)?))) else {
         return false;
     };
@@ -100,7 +117,8 @@ pub(super) fn wrong_binding(
     places: &[Place],
     consumers: &[Consumer],
 ) -> Option<Violation> {
-    brokers(hosts).find_map(|(from, broker)| {
+    let mut members = brokers(hosts).filter(|_| hosts.layout.sites.is_none());
+    members.find_map(|(from, broker)| {
         let mut expected = BTreeMap::new();
         for consumer in consumers.iter().filter(|it| it.node != from) {
             let (place, owner) = (&places[consumer.place], hosts.node(consumer.node)?);

@@ -10,6 +10,7 @@ use hind_model::outgoing::{Dial, Task};
 use super::{HostEvent, Hosts, Incarnation};
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::cluster::planted;
+use crate::simulator::cluster::process::is_amqp;
 use crate::simulator::disk::Crash;
 use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::{Direction, Link};
@@ -55,6 +56,7 @@ struct Wire {
     /// The process at each side, while it has the link open.
     ends: [Option<Incarnation>; 2],
     is_scale_down: bool,
+    is_amqp: bool,
 }
 
 /// The links that at least one side has open.
@@ -104,6 +106,7 @@ impl Hosts {
             machines: [from.machine, to],
             ends: [Some(from), None],
             is_scale_down: matches!(dial.task, Task::ScaleDown(_)),
+            is_amqp: is_amqp(&dial),
         };
         self.links.wires.insert(link, wire);
         let timeout = dial.timeouts.call_timeout.as_nanos() as u64;
@@ -118,7 +121,7 @@ impl Hosts {
         let Some(wire) = self.links.wires.get(&link).filter(|it| !it.stream.is_cut()) else {
             return;
         };
-        let mut at = wire.machines[Side::Acceptor as usize];
+        let (mut at, is_amqp) = (wire.machines[Side::Acceptor as usize], wire.is_amqp);
         let machine = &self.machines[at];
         if machine.answers_from > self.now {
             return;
@@ -141,7 +144,7 @@ impl Hosts {
         }
         self.signal(link, Side::Dialler, HostEvent::Connected(link));
         let id = Side::Acceptor.connection(link);
-        self.call(acceptor, |process, now| process.accept(now, id));
+        self.call(acceptor, |process, now| process.accept(now, id, is_amqp));
     }
 
     pub(super) fn connected(&mut self, link: u64) {

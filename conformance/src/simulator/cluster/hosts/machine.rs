@@ -16,7 +16,7 @@ use crate::simulator::check::turn_work;
 use crate::simulator::clock::{self, MILLISECOND};
 use crate::simulator::cluster::layout::Broker;
 use crate::simulator::cluster::process::{Action, Process};
-use crate::simulator::cluster::{settings, view};
+use crate::simulator::cluster::{settings, sites, view};
 use crate::simulator::disk::{Crash, Disk};
 
 /// The time before the next turn of a job that has work left, in nanoseconds. Other inputs can come between the two.
@@ -78,7 +78,13 @@ impl Hosts {
         let incarnation = self.next_number();
         let machine = &mut self.machines[at];
         let settings = settings::node(&self.layout, machine.broker);
-        machine.process = Some(Process::new(settings, Seed(seed), budget, self.planted));
+        let sites = sites::settings(&self.layout, machine.broker.node);
+        machine.process = Some(Process::new(
+            (settings, sites),
+            Seed(seed),
+            budget,
+            self.planted,
+        ));
         machine.incarnation = incarnation;
         self.note(at, format_args!("starts with a work budget of {budget}"));
         self.input(self.incarnation(at), Input::Start);
