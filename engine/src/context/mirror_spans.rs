@@ -63,7 +63,7 @@ impl Context {
 
     fn widen_span(&mut self, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
         if !self.mirrors.spans.0.contains_key(&page) {
-            self.sweep_spans(turn);
+            self.prune_spans(turn);
         }
         let spans = self.mirrors.spans.0.entry(page).or_default();
         let at = spans.iter().position(|it| *it.origin == *message.origin);
@@ -85,7 +85,7 @@ impl Context {
     }
 
     /// Removes the spans of deleted pages.
-    fn sweep_spans(&mut self, turn: &mut Turn<'_>) {
+    fn prune_spans(&mut self, turn: &mut Turn<'_>) {
         let (pages, mut keys) = (&self.state.pages, Vec::new());
         self.mirrors.spans.0.retain(|page, spans| {
             let is_gone = pages.get(*page).is_none();
@@ -110,7 +110,7 @@ impl Context {
         for (page, span) in entries.filter_map(|it| parse(&it.key, &it.value)) {
             self.mirrors.spans.0.entry(page).or_default().push(span);
         }
-        self.sweep_spans(turn);
+        self.prune_spans(turn);
         let open = self
             .state
             .pages

@@ -22,6 +22,7 @@ use crate::management::QueueConfiguration;
 use crate::routed::Chosen;
 use crate::routing::bindings::{NewQueue, check_new_binding};
 use crate::routing::delete_address::AddressDeletions;
+use crate::routing::mirror::{choose_locally, mirror_message, place_mirrored};
 use crate::routing::{Router, note_unrouted};
 use crate::turn::Turn;
 
@@ -71,7 +72,8 @@ pub(super) fn store(
             address.routed += 1;
         }
         if router.cx.mirrors.is_on() {
-            router.mirror_message(
+            mirror_message(
+                router,
                 (&message, address),
                 (&chosen, is_exact),
                 Some(from),
@@ -85,7 +87,7 @@ pub(super) fn store(
             .cx
             .mirror_removal_of(queue, &message, why, &mut unit, turn);
     }
-    let routed = router.place_mirrored(message, chosen, events, turn);
+    let routed = place_mirrored(router, message, chosen, events, turn);
     routed.records(&mut unit);
     router
         .cx
@@ -125,7 +127,7 @@ fn choose(
         false => &event.queues,
     };
     if let Some(address) = address.filter(|_| named.is_empty()) {
-        return (router.choose_locally(message, address, wall), false);
+        return (choose_locally(router, message, address, wall), false);
     }
     router.cx.state.work.spend_each(named.len());
     let (cx, mut chosen) = (&*router.cx, Chosen::default());

@@ -23,116 +23,110 @@ use crate::routed::{Chosen, Routed};
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::{Turn, Unit};
 
-impl Router<'_> {
-    /// Appends to `copies` the events of a message for these queues. With `is_exact`, the target could not derive the queues
-    /// from the address.
-    pub(crate) fn mirror_message(
-        &mut self,
-        (message, address): (&Message, AddressId),
-        (chosen, is_exact): (&Chosen, bool),
-        from: Option<ConnectionId>,
-        copies: &mut Vec<Routed>,
-        turn: &mut Turn<'_>,
-    ) {
-        let cx = &mut *self.cx;
-        if chosen.is_empty() || !cx.is_mirrored_address(address) {
-            return;
+/// Appends to `copies` the events of a message for these queues. With `is_exact`, the target could not derive the queues
+/// from the address.
+pub(crate) fn mirror_message(
+    router: &mut Router<'_>,
+    (message, address): (&Message, AddressId),
+    (chosen, is_exact): (&Chosen, bool),
+    from: Option<ConnectionId>,
+    copies: &mut Vec<Routed>,
+    turn: &mut Turn<'_>,
+) {
+    let cx = &mut *router.cx;
+    if chosen.is_empty() || !cx.is_mirrored_address(address) {
+        return;
+    }
+    release_events(cx, router.pages, turn);
+    // Which of several anycast queues gets a message depends on the site.
+    let reach = cx.state.addresses.reach(address);
+    let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
+    let is_exact = is_exact
+        || reach.len() > 1
+            && reach
+                .iter()
+                .any(|it| routing(it) == Some(RoutingType::Anycast));
+    let (name, origin) = (split_fqqn(&message.address).0, MirrorId::of(message));
+    for index in 0..cx.mirrors.sources.len() {
+        let (watch, source) = (&cx.mirrors, &cx.mirrors.sources[index]);
+        let is_copied_there = (watch.expiring.as_ref())
+            .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
+        let is_from_there = origin.is_some_and(|it| Some(it.origin) == source.target.as_deref());
+        if is_copied_there || is_from_there || !source.takes(&cx.state, name, watch.via.as_deref())
+        {
+            continue;
         }
-        release_events(cx, self.pages, turn);
-        // Which of several anycast queues gets a message depends on the site.
-        let reach = cx.state.addresses.reach(address);
-        let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
-        let is_exact = is_exact
-            || reach.len() > 1
-                && reach
-                    .iter()
-                    .any(|it| routing(it) == Some(RoutingType::Anycast));
-        let (name, origin) = (split_fqqn(&message.address).0, MirrorId::of(message));
-        for index in 0..cx.mirrors.sources.len() {
-            let (watch, source) = (&cx.mirrors, &cx.mirrors.sources[index]);
-            let is_copied_there = (watch.expiring.as_ref())
-                .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
-            let is_from_there =
-                origin.is_some_and(|it| Some(it.origin) == source.target.as_deref());
-            if is_copied_there
-                || is_from_there
-                || !source.takes(&cx.state, name, watch.via.as_deref())
-            {
+        let mut queues = SmallVec::<[&str; 1]>::new();
+        if is_exact || source.backlog.is_some() || watch.expiring.is_some() {
+            let all = chosen.logged.iter().chain(&chosen.volatile);
+            let all = all.filter_map(|id| cx.state.queues.get(*id));
+            let sent = all
+                .filter(|it| cx.is_mirrored(it) && source.has_passed(it.address_id(), message.id));
+            queues.extend(sent.map(|it| &**it.name()));
+            if queues.is_empty() {
                 continue;
             }
-            let mut queues = SmallVec::<[&str; 1]>::new();
-            if is_exact || source.backlog.is_some() || watch.expiring.is_some() {
-                let all = chosen.logged.iter().chain(&chosen.volatile);
-                let all = all.filter_map(|id| cx.state.queues.get(*id));
-                let sent = all.filter(|it| {
-                    cx.is_mirrored(it) && source.has_passed(it.address_id(), message.id)
-                });
-                queues.extend(sent.map(|it| &**it.name()));
-                if queues.is_empty() {
-                    continue;
-                }
-            }
-            let (event, barrier) = (
-                send_event(cx, message, queues, turn.now.wall),
-                source.barrier,
-            );
-            if let Some(routed) = Routed::moved(cx, event, (source.queue, 0), turn) {
-                from.into_iter().for_each(|it| cx.wait_for(it, barrier));
-                cx.mirrors.await_event(index, routed.message.id);
-                copies.push(routed);
-            }
+        }
+        let (event, barrier) = (
+            send_event(cx, message, queues, turn.now.wall),
+            source.barrier,
+        );
+        if let Some(routed) = Routed::moved(cx, event, (source.queue, 0), turn) {
+            from.into_iter().for_each(|it| cx.wait_for(it, barrier));
+            cx.mirrors.await_event(index, routed.message.id);
+            copies.push(routed);
         }
     }
+}
 
-    /// The queues that an address gives a mirrored message: local ones, without diverts.
-    pub(crate) fn choose_locally(
-        &mut self,
-        message: &Message,
-        address: AddressId,
-        wall: u64,
-    ) -> Chosen {
-        let of = self.cx.state.addresses.get(address);
-        let has_both_types = of.is_some_and(|it| it.record.anycast && it.record.multicast);
-        let asked = has_both_types.then(|| message.asked_routing()).flatten();
-        let sent = Sent {
-            message,
-            target: Target {
-                address,
-                queue: None,
-            },
-            routing: asked.map(|it| {
-                if it == 0 {
-                    RoutingType::Multicast
-                } else {
-                    RoutingType::Anycast
-                }
-            }),
-            from: None,
-            overflows: false,
-            is_judged: false,
-        };
-        self.choose(sent, None, wall)
-    }
+/// The queues that an address gives a mirrored message: local ones, without diverts.
+pub(crate) fn choose_locally(
+    router: &mut Router<'_>,
+    message: &Message,
+    address: AddressId,
+    wall: u64,
+) -> Chosen {
+    let of = router.cx.state.addresses.get(address);
+    let has_both_types = of.is_some_and(|it| it.record.anycast && it.record.multicast);
+    let asked = has_both_types.then(|| message.asked_routing()).flatten();
+    let sent = Sent {
+        message,
+        target: Target {
+            address,
+            queue: None,
+        },
+        routing: asked.map(|it| {
+            if it == 0 {
+                RoutingType::Multicast
+            } else {
+                RoutingType::Anycast
+            }
+        }),
+        from: None,
+        overflows: false,
+        is_judged: false,
+    };
+    router.choose(sent, None, wall)
+}
 
-    /// Places a mirrored message that has its id. Its source has accepted it, so a full address pages it.
-    pub(crate) fn place_mirrored(
-        &mut self,
-        message: Message,
-        mut chosen: Chosen,
-        diverted: Vec<Routed>,
-        turn: &mut Turn<'_>,
-    ) -> Routed {
-        chosen.is_moved = true;
-        chosen.stage(self.cx);
-        Routed {
-            paged: chosen.take_paged(self.cx, turn),
-            scheduled: scheduled_time(&message).unwrap_or(0),
-            message: Arc::new(message),
-            logged: chosen.logged,
-            volatile: chosen.volatile,
-            duplicate: None,
-            diverted,
-        }
+/// Places a mirrored message that has its id. Its source has accepted it, so a full address pages it.
+pub(crate) fn place_mirrored(
+    router: &mut Router<'_>,
+    message: Message,
+    mut chosen: Chosen,
+    diverted: Vec<Routed>,
+    turn: &mut Turn<'_>,
+) -> Routed {
+    chosen.is_moved = true;
+    chosen.stage(router.cx);
+    Routed {
+        paged: chosen.take_paged(router.cx, turn),
+        scheduled: scheduled_time(&message).unwrap_or(0),
+        message: Arc::new(message),
+        logged: chosen.logged,
+        volatile: chosen.volatile,
+        duplicate: None,
+        diverted,
     }
 }
 

@@ -370,7 +370,7 @@ impl Router<'_> {
         if self.cx.mirrors.is_on() {
             let is_exact = named.is_some() || target.queue.is_some();
             let (sent, copies) = ((&*message, target.address), &mut diverted.copies);
-            self.mirror_message(sent, (&chosen, is_exact), from, copies, turn);
+            mirror::mirror_message(self, sent, (&chosen, is_exact), from, copies, turn);
         }
         chosen.stage(self.cx);
         Routed {

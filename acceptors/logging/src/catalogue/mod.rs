@@ -24,7 +24,7 @@
 //! | `HIND53xx` | network check |
 //! | `HIND54xx` | bridges |
 //! | `HIND55xx` | scale-down |
-//! | `HIND57xx` | connections to other sites |
+//! | `HIND57xx` | connections to other sites; from `HIND5751` on, mirrors |
 //!
 //! *Invariant*: a released id keeps its meaning and is never reused. The text after it may change.
 
@@ -108,9 +108,9 @@ pub const SUBJECTS: &[Subject] = &[
     arbiters::SUBJECT,
     network_check::SUBJECT,
     bridges::SUBJECT,
-    mirrors::SUBJECT,
     scale_down::SUBJECT,
     sites::SUBJECT,
+    mirrors::SUBJECT,
 ];
 
 /// The entries about one part of the broker.
