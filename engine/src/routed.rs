@@ -287,7 +287,7 @@ impl Routed {
         {
             page.origins.set(place.index, from);
         }
-        cx.note_span(place.page, &self.message, turn);
+        cx.for_mirrors().note_span(place.page, &self.message, turn);
         let visible = cx.gate.is_open(position);
         pages.add_to_page(cx, place, visible, turn);
         if !visible {

@@ -8,7 +8,7 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
-use super::Context;
+use super::mirrors::MirrorWriter;
 use crate::address::pages::Stage;
 use crate::storage::record::{Record, Table};
 use crate::turn::Turn;
@@ -50,22 +50,22 @@ fn parse(key: &str, value: &str) -> Option<(PageId, Span)> {
     Some((PageId(page.parse().ok()?), span))
 }
 
-impl Context {
+impl MirrorWriter<'_> {
     /// Records that a page holds this message, if it has the identity of a mirrored one.
     #[inline]
     pub(crate) fn note_span(&mut self, page: PageId, message: &Message, turn: &mut Turn<'_>) {
         if let Some(identity) = MirrorId::of(message)
-            && !self.mirrors.spans.covers(page, identity)
+            && !self.cx.mirrors.spans.covers(page, identity)
         {
             self.widen_span(page, identity, turn);
         }
     }
 
     fn widen_span(&mut self, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
-        if !self.mirrors.spans.0.contains_key(&page) {
+        if !self.cx.mirrors.spans.0.contains_key(&page) {
             self.prune_spans(turn);
         }
-        let spans = self.mirrors.spans.0.entry(page).or_default();
+        let spans = self.cx.mirrors.spans.0.entry(page).or_default();
         let at = spans.iter().position(|it| *it.origin == *message.origin);
         let at = at.unwrap_or_else(|| {
             let (origin, first) = (message.origin.into(), message.id);
@@ -81,13 +81,13 @@ impl Context {
         span.last = span.last.max(message.id.saturating_add(AHEAD));
         let value = format!("{} {}", span.first, span.last);
         let record = self.entry_record(Table::MirrorSpans, key(page, message.origin), &value, turn);
-        self.commit(None, &[record], false, turn);
+        self.cx.commit(None, &[record], false, turn);
     }
 
     /// Removes the spans of deleted pages.
     fn prune_spans(&mut self, turn: &mut Turn<'_>) {
-        let (pages, mut keys) = (&self.state.pages, Vec::new());
-        self.mirrors.spans.0.retain(|page, spans| {
+        let (pages, mut keys) = (&self.cx.state.pages, Vec::new());
+        self.cx.mirrors.spans.0.retain(|page, spans| {
             let is_gone = pages.get(*page).is_none();
             keys.extend(
                 spans
@@ -99,19 +99,25 @@ impl Context {
         });
         let removals = keys
             .iter()
-            .filter_map(|it| self.entry_removal(Table::MirrorSpans, it));
+            .filter_map(|it| self.cx.entry_removal(Table::MirrorSpans, it));
         let removals: Vec<Record> = removals.collect();
-        self.commit(None, &removals, false, turn);
+        self.cx.commit(None, &removals, false, turn);
     }
 
     /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
     pub(crate) fn restore_spans(&mut self, turn: &mut Turn<'_>) {
-        let entries = self.state.cluster_entries().of(Table::MirrorSpans).after(0);
+        let entries = self
+            .cx
+            .state
+            .cluster_entries()
+            .of(Table::MirrorSpans)
+            .after(0);
         for (page, span) in entries.filter_map(|it| parse(&it.key, &it.value)) {
-            self.mirrors.spans.0.entry(page).or_default().push(span);
+            self.cx.mirrors.spans.0.entry(page).or_default().push(span);
         }
         self.prune_spans(turn);
         let open = self
+            .cx
             .state
             .pages
             .iter()

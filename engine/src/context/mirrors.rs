@@ -130,7 +130,18 @@ impl MirrorWatch {
     }
 }
 
+/// Writes the events and the other records of mirrors, and holds the replies that wait for them. It is borrowed from the context for one call.
+#[derive(Debug)]
+pub(crate) struct MirrorWriter<'a> {
+    pub cx: &'a mut Context,
+}
+
 impl Context {
+    #[inline]
+    pub(crate) fn for_mirrors(&mut self) -> MirrorWriter<'_> {
+        MirrorWriter { cx: self }
+    }
+
     /// Whether mirrors concern this address: it is neither temporary nor one of the broker's own.
     pub(crate) fn is_mirrored_address(&self, id: AddressId) -> bool {
         let address = self.state.addresses.get(id);
@@ -158,6 +169,14 @@ impl Context {
         }
     }
 
+    /// The record that removes such an entry, if it exists.
+    pub(crate) fn entry_removal(&self, table: Table, key: &str) -> Option<Record> {
+        let entry = self.state.cluster_entries().of(table).get(key);
+        entry.map(|it| Record::SettingRemoved(it.id))
+    }
+}
+
+impl MirrorWriter<'_> {
     /// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
     #[inline]
     pub(crate) fn mirror_removal(
@@ -167,8 +186,9 @@ impl Context {
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
-        if self.mirrors.is_on()
+        if self.cx.mirrors.is_on()
             && let Some(entry) = self
+                .cx
                 .state
                 .queues
                 .get(queue)
@@ -188,7 +208,13 @@ impl Context {
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(source) = self.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+        if let Some(source) = self
+            .cx
+            .mirrors
+            .sources
+            .iter_mut()
+            .find(|it| it.queue == queue)
+        {
             source.confirmed = source.confirmed.max(message.id);
             let time = MirrorEvent::of(message).map(|it| it.time);
             source.confirmed_time = time.unwrap_or(turn.now.wall);
@@ -212,18 +238,19 @@ impl Context {
         turn: &mut Turn<'_>,
     ) {
         let Some(of) = self
+            .cx
             .state
             .queues
             .get(queue)
-            .filter(|it| self.is_mirrored(it))
+            .filter(|it| self.cx.is_mirrored(it))
         else {
             return;
         };
         let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
         let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
-        let via = self.mirrors.via.clone();
-        for index in 0..self.mirrors.sources.len() {
-            let source = &self.mirrors.sources[index];
+        let via = self.cx.mirrors.via.clone();
+        for index in 0..self.cx.mirrors.sources.len() {
+            let source = &self.cx.mirrors.sources[index];
             let action = match why {
                 Departure::Acknowledged => Action::Acknowledge,
                 // Otherwise the backlog of the expiry address could bring a second copy.
@@ -234,7 +261,7 @@ impl Context {
             };
             if source.settings.acknowledgements
                 && source.has_passed(address_id, message)
-                && source.takes(&self.state, &address, via.as_deref())
+                && source.takes(&self.cx.state, &address, via.as_deref())
             {
                 let event = MirrorEvent {
                     origin: identity.origin,
@@ -246,14 +273,14 @@ impl Context {
                 let mut command = event.command(&address, Bytes::new());
                 command.durable = is_durable;
                 if let Some(id) = self.stage_event(index, command, unit, turn) {
-                    self.mirrors.await_event(index, id);
+                    self.cx.mirrors.await_event(index, id);
                 }
             }
         }
     }
 
     /// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
-    /// [`release_events`](crate::routing::mirror::release_events).
+    /// [`Self::release_events`].
     pub(crate) fn stage_event(
         &mut self,
         source: usize,
@@ -262,12 +289,12 @@ impl Context {
         turn: &mut Turn<'_>,
     ) -> Option<MessageId> {
         let (queue, id) = (
-            self.mirrors.sources[source].queue,
-            MessageId(self.new_id(turn)),
+            self.cx.mirrors.sources[source].queue,
+            MessageId(self.cx.new_id(turn)),
         );
         command.id = id;
         let message = Arc::new(command);
-        match self.state.queues.get(queue)?.logs(&message) {
+        match self.cx.state.queues.get(queue)?.logs(&message) {
             true => unit.push(Record::Message(MessageRecord {
                 message,
                 routes: [Route {
@@ -277,9 +304,9 @@ impl Context {
                 }]
                 .into(),
             })),
-            false => self.state.put_on(queue, &message, 0, 0),
+            false => self.cx.state.put_on(queue, &message, 0, 0),
         }
-        self.mirrors.staged.push_back((queue, id));
+        self.cx.mirrors.staged.push_back((queue, id));
         Some(id)
     }
 
@@ -292,17 +319,11 @@ impl Context {
         turn: &mut Turn<'_>,
     ) -> Record {
         Record::ClusterEntry(ClusterEntry {
-            id: SettingId(self.new_id(turn)),
+            id: SettingId(self.cx.new_id(turn)),
             table,
             key,
             time: turn.now.wall,
             value: value.into(),
         })
-    }
-
-    /// The record that removes such an entry, if it exists.
-    pub(crate) fn entry_removal(&self, table: Table, key: &str) -> Option<Record> {
-        let entry = self.state.cluster_entries().of(table).get(key);
-        entry.map(|it| Record::SettingRemoved(it.id))
     }
 }

@@ -48,7 +48,7 @@ impl Engine {
     /// Removes a connection after its deferred commands: rolls back its open transactions and returns its unsettled
     /// deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        self.cx.forget_hold(client, turn);
+        self.cx.for_mirrors().forget_hold(client, turn);
         let is_known = self.cx.clients.contains_key(client);
         let must_wait = is_known && self.deferred.must_wait(&self.cx, client);
         if must_wait || !self.close_connection(client, turn) && is_known {
@@ -170,7 +170,7 @@ impl Engine {
         self.cx.blocks.forget(client);
         self.sites.closed(&mut self.cx, client);
         self.mirrors.closed(client);
-        self.cx.forget_hold(client, turn);
+        self.cx.for_mirrors().forget_hold(client, turn);
         if let Some(forwarded) = self.cx.outgoing.remove(&client) {
             self.bridges
                 .connection_closed(&mut router!(self), client, forwarded, turn);

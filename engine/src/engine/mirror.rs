@@ -28,7 +28,7 @@ impl Engine {
                 | Command::Terminus(_, TerminusCommand::Attach(_))
                 | Command::ClientSession(_, ClientSessionCommand::Attach(_))
         );
-        if starts_deliveries && self.cx.block_behind_mirror(from) {
+        if starts_deliveries && self.cx.for_mirrors().block_behind_mirror(from) {
             self.deferred.repeat(from, command);
             return None;
         }

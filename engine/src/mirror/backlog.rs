@@ -13,7 +13,6 @@ use hind_model::message::Message;
 use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
-use super::source::progress_record;
 use crate::address::pages::Page;
 use crate::context::Context;
 use crate::context::mirrors::Source;
@@ -88,7 +87,7 @@ impl Backlog {
         if sent != before || !events.is_empty() {
             let mut unit = Unit::new();
             events.iter().for_each(|it| it.records(&mut unit));
-            unit.push(progress_record(cx, index, turn));
+            unit.push(cx.for_mirrors().progress_record(index, turn));
             cx.commit(None, &unit, true, turn);
             events
                 .into_iter()

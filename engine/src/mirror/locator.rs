@@ -111,7 +111,7 @@ impl Locator {
         turn: &mut Turn<'_>,
     ) -> Located {
         let mut from = PageId(0);
-        while let Some(page) = next_candidate(cx, queue, wanted, from) {
+        while let Some(page) = Self::next_candidate(cx, queue, wanted, from) {
             self.make_room(cx, (page, queue));
             match self.search(cx, depager, (page, queue), (wanted, loads), turn) {
                 Located::Nowhere => from = PageId(page.0 + 1),
@@ -119,6 +119,33 @@ impl Locator {
             }
         }
         Located::Nowhere
+    }
+
+    /// The first page from `from` on that may have the message for the queue.
+    fn next_candidate(
+        cx: &mut Context,
+        queue: QueueId,
+        wanted: MirrorId<'_>,
+        from: PageId,
+    ) -> Option<PageId> {
+        let address = cx.state.queues.get(queue)?.address_id();
+        let (is_own, own) = (*cx.node_id == *wanted.origin, MessageId(wanted.id));
+        let mut pages = cx.state.pages.after(address, from).peekable();
+        let (mut found, mut examined) = (None, 0);
+        while found.is_none()
+            && let Some((id, page)) = pages.next()
+        {
+            examined += 1;
+            // The ids of this broker rise from page to page.
+            let is_in_range =
+                is_own && page.first <= own && pages.peek().is_none_or(|(_, it)| it.first > own);
+            let may_have =
+                page.left(queue) > 0 && (is_in_range || cx.mirrors.spans.covers(id, wanted));
+            found = may_have.then_some(id);
+        }
+        drop(pages);
+        cx.spend(examined / 8);
+        found
     }
 
     fn search(
@@ -203,30 +230,4 @@ impl Locator {
             stays
         });
     }
-}
-
-/// The first page from `from` on that may have the message for the queue.
-fn next_candidate(
-    cx: &mut Context,
-    queue: QueueId,
-    wanted: MirrorId<'_>,
-    from: PageId,
-) -> Option<PageId> {
-    let address = cx.state.queues.get(queue)?.address_id();
-    let (is_own, own) = (*cx.node_id == *wanted.origin, MessageId(wanted.id));
-    let mut pages = cx.state.pages.after(address, from).peekable();
-    let (mut found, mut examined) = (None, 0);
-    while found.is_none()
-        && let Some((id, page)) = pages.next()
-    {
-        examined += 1;
-        // The ids of this broker rise from page to page.
-        let is_in_range =
-            is_own && page.first <= own && pages.peek().is_none_or(|(_, it)| it.first > own);
-        let may_have = page.left(queue) > 0 && (is_in_range || cx.mirrors.spans.covers(id, wanted));
-        found = may_have.then_some(id);
-    }
-    drop(pages);
-    cx.spend(examined / 8);
-    found
 }

@@ -32,7 +32,6 @@ use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
-use crate::routing::mirror::release_events;
 use crate::storage::Level;
 use crate::storage::record::Table;
 use crate::turn::Turn;
@@ -80,7 +79,7 @@ fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
 impl Mirrors {
     /// After recovery.
     pub(crate) fn restore(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        cx.restore_spans(turn);
+        cx.for_mirrors().restore_spans(turn);
         self.removals.restore(cx);
     }
 
@@ -91,15 +90,14 @@ impl Mirrors {
         sites: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        release_events(router.cx, router.pages, turn);
+        router.cx.for_mirrors().release_events(router.pages, turn);
         let all = sites.connections.iter();
         self.postponed =
             Vec::from_iter(all.filter_map(|it| Some((Arc::clone(&it.name), it.mirror.clone()?))));
-        source::forget_others(
-            router.cx,
-            |name| self.postponed.iter().any(|it| *it.0 == *name),
-            turn,
-        );
+        router
+            .cx
+            .for_mirrors()
+            .forget_others(|name| self.postponed.iter().any(|it| *it.0 == *name), turn);
         for index in (0..self.jobs.len()).rev() {
             let source = &router.cx.mirrors.sources[index];
             match self
@@ -126,7 +124,7 @@ impl Mirrors {
     fn add_postponed(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         if turn.storage.allows(Level::THIRD) {
             for (name, settings) in std::mem::take(&mut self.postponed) {
-                let mut jobs = source::add(router, &name, &settings, turn);
+                let mut jobs = Jobs::begin(router, &name, &settings, turn);
                 jobs.announce(router.cx, self.jobs.len(), turn);
                 self.jobs.push(jobs);
             }
@@ -205,7 +203,7 @@ impl Mirrors {
         self.purge.advance(router.cx, depager, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
             jobs.announce(router.cx, index, turn);
-            release_events(router.cx, router.pages, turn);
+            router.cx.for_mirrors().release_events(router.pages, turn);
             let source = &router.cx.mirrors.sources[index];
             // A message that is on its way to thousands of queues would be seen on only some.
             if jobs.announced.is_none()
@@ -223,8 +221,8 @@ impl Mirrors {
         // Every unit is committed by now, so these have been removed already.
         cx.mirrors.staged.pop_front();
         cx.mirrors.holds.unclaimed = None;
-        source::review_sync(cx, turn);
-        cx.release_holds(turn);
+        cx.for_mirrors().review_sync(turn);
+        cx.for_mirrors().release_holds(turn);
     }
 
     /// Passes on a read of a page.
@@ -263,7 +261,9 @@ impl Mirrors {
             .get(TARGET)
             .is_none()
         {
-            let record = cx.entry_record(Table::Mirrors, TARGET.into(), "", turn);
+            let record = cx
+                .for_mirrors()
+                .entry_record(Table::Mirrors, TARGET.into(), "", turn);
             cx.commit(Some(from), &[record], true, turn);
         }
         self.links.insert(from, None);
@@ -312,18 +312,17 @@ impl Mirrors {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let event = MirrorEvent::of(&send.message).ok_or(Refusal::Unknown("mirror event"))?;
-        let router = &mut to.router;
-        if router.cx.mirrors.is_on() {
-            router.cx.mirrors.via = Some(event.via.into());
+        if to.router.cx.mirrors.is_on() {
+            to.router.cx.mirrors.via = Some(event.via.into());
         }
         let result = match event.action {
             Action::Send => {
                 let mut message = MirrorEvent::unwrap(&send.message);
                 message.body = upload.unwrap_or(message.body);
-                target::store(router, from, (&event, message), turn).map(|()| true)
+                to.store(from, (&event, message), turn).map(|()| true)
             }
             action if action.is_removal() => {
-                Ok(self.acknowledge(router, to.depager, from, &event, turn))
+                Ok(self.acknowledge(&mut to.router, to.depager, from, &event, turn))
             }
             _ => {
                 let body = send
@@ -331,17 +330,11 @@ impl Mirrors {
                     .body
                     .inline()
                     .and_then(|it| str::from_utf8(it).ok());
-                target::bind(
-                    router,
-                    to.deletions,
-                    from,
-                    (&event, body.unwrap_or_default()),
-                    turn,
-                )
-                .map(|()| true)
+                to.bind(from, (&event, body.unwrap_or_default()), turn)
+                    .map(|()| true)
             }
         };
-        router.cx.mirrors.via = None;
+        to.router.cx.mirrors.via = None;
         result
     }
 

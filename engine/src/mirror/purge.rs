@@ -25,6 +25,40 @@ impl Purge {
         !cx.mirrors.purges.is_empty() && !self.0.as_ref().is_some_and(|(_, _, it)| it.is_waiting())
     }
 
+    fn remove<'a>(
+        cx: &mut Context,
+        queue: QueueId,
+        found: impl Iterator<Item = &'a Found>,
+        turn: &mut Turn<'_>,
+    ) {
+        let mut unit = Unit::new();
+        for Found { place, message, .. } in found {
+            let entry = cx
+                .state
+                .queues
+                .get(queue)
+                .and_then(|it| it.entry(message.id));
+            match entry.map(|it| it.place) {
+                Some(Place::Delivering) => {}
+                Some(_) => {
+                    remove_message(cx, queue, message.id, Departure::Killed, &mut unit, turn)
+                }
+                // The purge has counted it when it began.
+                None => {
+                    cx.for_mirrors().mirror_removal_of(
+                        queue,
+                        message,
+                        Departure::Killed,
+                        &mut unit,
+                        turn,
+                    );
+                    remove_paged(&mut cx.state, queue, *place, message.id, &mut unit, turn);
+                }
+            }
+        }
+        cx.commit(None, &unit, false, turn);
+    }
+
     pub fn advance(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
         while !cx.is_exhausted() {
             let Some((&queue, &last)) = cx.mirrors.purges.first_key_value() else {
@@ -41,7 +75,7 @@ impl Purge {
                 turn,
             ) {
                 Step::Waiting => return,
-                Step::Messages(found) => remove(
+                Step::Messages(found) => Self::remove(
                     cx,
                     queue,
                     found.iter().filter(|it| it.message.id <= last),
@@ -68,30 +102,4 @@ fn next_page(cx: &Context, queue: QueueId, last: MessageId, after: PageId) -> Op
     let mut pages = cx.state.pages.after(address, PageId(after.0 + 1));
     let (id, page) = pages.find(|(_, it)| it.left(queue) > 0)?;
     (page.first <= last).then_some(id)
-}
-
-fn remove<'a>(
-    cx: &mut Context,
-    queue: QueueId,
-    found: impl Iterator<Item = &'a Found>,
-    turn: &mut Turn<'_>,
-) {
-    let mut unit = Unit::new();
-    for Found { place, message, .. } in found {
-        let entry = cx
-            .state
-            .queues
-            .get(queue)
-            .and_then(|it| it.entry(message.id));
-        match entry.map(|it| it.place) {
-            Some(Place::Delivering) => {}
-            Some(_) => remove_message(cx, queue, message.id, Departure::Killed, &mut unit, turn),
-            // The purge has counted it when it began.
-            None => {
-                cx.mirror_removal_of(queue, message, Departure::Killed, &mut unit, turn);
-                remove_paged(&mut cx.state, queue, *place, message.id, &mut unit, turn);
-            }
-        }
-    }
-    cx.commit(None, &unit, false, turn);
 }

@@ -160,7 +160,7 @@ impl Removals {
         if located.is_none() && (*cx.node_id == *wanted.origin || has_seen(cx, wanted)) {
             // It has been here, and has left.
         } else if located.is_some() && !is_held(cx, queue, message) {
-            remove(
+            Self::remove(
                 router,
                 (queue, message, place),
                 (wanted, action),
@@ -203,8 +203,53 @@ impl Removals {
         if stored.message.0 != 0 {
             self.held.insert((queue, stored.message), Arc::clone(&key));
         }
-        unit.push(cx.entry_record(Table::MirrorAcknowledgements, key, &stored.to_text(), turn));
+        unit.push(cx.for_mirrors().entry_record(
+            Table::MirrorAcknowledgements,
+            key,
+            &stored.to_text(),
+            turn,
+        ));
         cx.commit(None, &unit, true, turn);
+    }
+
+    /// Removes a message from memory or from its page, if it is still there, and commits `unit`.
+    fn remove(
+        router: &mut Router<'_>,
+        (queue, message, place): (QueueId, MessageId, Option<PagePlace>),
+        (identity, action): (MirrorId<'_>, Action),
+        mut unit: Unit,
+        turn: &mut Turn<'_>,
+    ) {
+        let (cx, why) = (&mut *router.cx, departure(action));
+        let page = place.and_then(|it| Some((it, cx.state.pages.get(it.page)?)));
+        let page = page.filter(|(place, page)| is_pending(page, queue, place.index));
+        let page = page.map(|(place, page)| (place, page.is_durable(place.index)));
+        if cx
+            .state
+            .queues
+            .get(queue)
+            .is_some_and(|it| it.entry(message).is_some())
+        {
+            match action {
+                Action::Expire => expire_message(router, queue, message, turn),
+                _ => remove_message(cx, queue, message, why, &mut unit, turn),
+            }
+        } else if let Some((place, is_durable)) = page {
+            if let Some(of) = cx.state.queues.get_mut(queue) {
+                of.count_departures(why, 1);
+            }
+            cx.for_mirrors().mirror_departure(
+                (queue, message),
+                (identity, is_durable),
+                why,
+                &mut unit,
+                turn,
+            );
+            remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
+            // The address stops paging with its last message.
+            cx.to_depage.insert(queue);
+        }
+        router.cx.commit(None, &unit, true, turn);
     }
 
     /// Removes the messages that their consumers have returned, and forgets those that they have acknowledged.
@@ -234,7 +279,7 @@ impl Removals {
             };
             let unit = Unit::from_iter(cx.entry_removal(Table::MirrorAcknowledgements, &key));
             cx.mirrors.via = Some(stored.via);
-            remove(
+            Self::remove(
                 router,
                 (queue, message, stored.place),
                 (wanted, stored.action),
@@ -284,44 +329,4 @@ pub(super) fn take_early(
 fn is_held(cx: &Context, queue: QueueId, message: MessageId) -> bool {
     let entry = cx.state.queues.get(queue).and_then(|it| it.entry(message));
     entry.is_some_and(|it| it.place == Place::Delivering)
-}
-
-/// Removes a message from memory or from its page, if it is still there, and commits `unit`.
-fn remove(
-    router: &mut Router<'_>,
-    (queue, message, place): (QueueId, MessageId, Option<PagePlace>),
-    (identity, action): (MirrorId<'_>, Action),
-    mut unit: Unit,
-    turn: &mut Turn<'_>,
-) {
-    let (cx, why) = (&mut *router.cx, departure(action));
-    let page = place.and_then(|it| Some((it, cx.state.pages.get(it.page)?)));
-    let page = page.filter(|(place, page)| is_pending(page, queue, place.index));
-    let page = page.map(|(place, page)| (place, page.is_durable(place.index)));
-    if cx
-        .state
-        .queues
-        .get(queue)
-        .is_some_and(|it| it.entry(message).is_some())
-    {
-        match action {
-            Action::Expire => expire_message(router, queue, message, turn),
-            _ => remove_message(cx, queue, message, why, &mut unit, turn),
-        }
-    } else if let Some((place, is_durable)) = page {
-        if let Some(of) = cx.state.queues.get_mut(queue) {
-            of.count_departures(why, 1);
-        }
-        cx.mirror_departure(
-            (queue, message),
-            (identity, is_durable),
-            why,
-            &mut unit,
-            turn,
-        );
-        remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
-        // The address stops paging with its last message.
-        cx.to_depage.insert(queue);
-    }
-    router.cx.commit(None, &unit, true, turn);
 }

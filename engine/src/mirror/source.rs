@@ -13,12 +13,11 @@ use hind_model::time::Instant;
 use super::backlog::Backlog;
 use super::log;
 use crate::context::Context;
-use crate::context::mirrors::Source;
+use crate::context::mirrors::{MirrorWriter, Source};
 use crate::context::site_watch::Subject;
 use crate::notice::site::MirrorNotice;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
-use crate::routing::mirror::announce;
 use crate::storage::Position;
 use crate::storage::record::{Record, Table};
 use crate::turn::Turn;
@@ -37,6 +36,81 @@ pub(super) struct Jobs {
 }
 
 impl Jobs {
+    /// Adds a mirror, with its queue. One that the journal does not know, or whose durable queue is gone, begins with the backlog.
+    pub fn begin(
+        router: &mut Router<'_>,
+        name: &Arc<str>,
+        settings: &Mirror,
+        turn: &mut Turn<'_>,
+    ) -> Self {
+        router.cx.separate_ids(turn.now.wall);
+        router.cx.reserve_ids_ahead(turn);
+        let (state, queue) = (&router.cx.state, queue_name(name));
+        let is_lost = settings.durable && state.queues.named(&queue).is_none();
+        let stored = state
+            .cluster_entries()
+            .of(Table::Mirrors)
+            .get(&format!("{KEY}{name}"));
+        let stored = stored
+            .filter(|_| !is_lost)
+            .map(|it| parse_progress(&it.value));
+        let backlog = stored.unwrap_or(Some(START));
+        // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
+        let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
+        if let Some(outdated) = outdated.map(|it| it.id()) {
+            router.delete_queue(None, outdated, turn);
+        }
+        let index = router.cx.mirrors.sources.len();
+        router.cx.mirrors.sources.push(Source {
+            name: Arc::clone(name),
+            settings: settings.clone(),
+            queue: QueueId(0),
+            target: None,
+            connection: None,
+            backlog,
+            is_sync: settings.sync,
+            confirmed: MessageId(0),
+            confirmed_time: turn.now.wall,
+            barrier: Position(0),
+        });
+        // First, so that the store has its format level before it has an event.
+        if stored.is_none() {
+            let record = router.cx.for_mirrors().progress_record(index, turn);
+            router.cx.commit(None, &[record], true, turn);
+        }
+        router.cx.mirrors.sources[index].queue =
+            Self::ensure_queue(router, &queue, settings.durable, turn);
+        Self {
+            announced: Some(Subject::Address(AddressId(0))),
+            backlog: Backlog::default(),
+        }
+    }
+
+    fn ensure_queue(
+        router: &mut Router<'_>,
+        name: &Arc<str>,
+        durable: bool,
+        turn: &mut Turn<'_>,
+    ) -> QueueId {
+        let existing = router.cx.state.queues.named(name).map(|it| it.id());
+        let id = existing.unwrap_or_else(|| {
+            let routing = RoutingType::Anycast;
+            let new = NewQueue {
+                name: Arc::clone(name),
+                address: router.ensure_address(None, name, &[routing], false, turn),
+                routing,
+                filter: Arc::default(),
+                user: Arc::default(),
+                options: QueueOptions::of_broker(),
+                durable,
+                auto_created: false,
+            };
+            router.create_queue(None, new, turn)
+        });
+        router.cx.state.reserve_for_broker(id);
+        id
+    }
+
     /// Announces the next addresses and queues.
     pub fn announce(&mut self, cx: &mut Context, index: usize, turn: &mut Turn<'_>) {
         while let Some(last) = self.announced.filter(|_| !cx.is_exhausted()) {
@@ -44,82 +118,9 @@ impl Jobs {
             self.announced = last.next(&cx.state);
             self.announced
                 .into_iter()
-                .for_each(|it| announce(cx, (index, None), it, turn));
+                .for_each(|it| cx.for_mirrors().announce((index, None), it, turn));
         }
     }
-}
-
-/// Adds a mirror, with its queue. One that the journal does not know, or whose durable queue is gone, begins with the backlog.
-pub(super) fn add(
-    router: &mut Router<'_>,
-    name: &Arc<str>,
-    settings: &Mirror,
-    turn: &mut Turn<'_>,
-) -> Jobs {
-    router.cx.separate_ids(turn.now.wall);
-    router.cx.reserve_ids_ahead(turn);
-    let (state, queue) = (&router.cx.state, queue_name(name));
-    let is_lost = settings.durable && state.queues.named(&queue).is_none();
-    let stored = state
-        .cluster_entries()
-        .of(Table::Mirrors)
-        .get(&format!("{KEY}{name}"));
-    let stored = stored
-        .filter(|_| !is_lost)
-        .map(|it| parse_progress(&it.value));
-    let backlog = stored.unwrap_or(Some(START));
-    // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
-    let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
-    if let Some(outdated) = outdated.map(|it| it.id()) {
-        router.delete_queue(None, outdated, turn);
-    }
-    let index = router.cx.mirrors.sources.len();
-    router.cx.mirrors.sources.push(Source {
-        name: Arc::clone(name),
-        settings: settings.clone(),
-        queue: QueueId(0),
-        target: None,
-        connection: None,
-        backlog,
-        is_sync: settings.sync,
-        confirmed: MessageId(0),
-        confirmed_time: turn.now.wall,
-        barrier: Position(0),
-    });
-    // First, so that the store has its format level before it has an event.
-    if stored.is_none() {
-        let record = progress_record(router.cx, index, turn);
-        router.cx.commit(None, &[record], true, turn);
-    }
-    router.cx.mirrors.sources[index].queue = ensure_queue(router, &queue, settings.durable, turn);
-    Jobs {
-        announced: Some(Subject::Address(AddressId(0))),
-        backlog: Backlog::default(),
-    }
-}
-
-/// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.
-pub(super) fn forget_others(cx: &mut Context, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
-    let mut unit = Vec::new();
-    for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
-        if let Some(name) = entry.key.strip_prefix(KEY).filter(|it| !wanted(it)) {
-            unit.push(Record::SettingRemoved(entry.id));
-            let queue = cx.state.queues.named(&queue_name(name));
-            let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
-            log(&name.into(), MirrorNotice::Removed { events }, turn);
-        }
-    }
-    cx.commit(None, &unit, true, turn);
-}
-
-/// The record of how far a mirror's backlog has been sent.
-pub(super) fn progress_record(cx: &mut Context, index: usize, turn: &mut Turn<'_>) -> Record {
-    let source = &cx.mirrors.sources[index];
-    let key = format!("{KEY}{}", source.name).into();
-    let value = source
-        .backlog
-        .map(|(address, message)| format!("{} {}", address.0, message.0));
-    cx.entry_record(Table::Mirrors, key, &value.unwrap_or_default(), turn)
 }
 
 fn parse_progress(value: &str) -> Option<(AddressId, MessageId)> {
@@ -128,31 +129,6 @@ fn parse_progress(value: &str) -> Option<(AddressId, MessageId)> {
         AddressId(address.parse().ok()?),
         MessageId(message.parse().ok()?),
     ))
-}
-
-fn ensure_queue(
-    router: &mut Router<'_>,
-    name: &Arc<str>,
-    durable: bool,
-    turn: &mut Turn<'_>,
-) -> QueueId {
-    let existing = router.cx.state.queues.named(name).map(|it| it.id());
-    let id = existing.unwrap_or_else(|| {
-        let routing = RoutingType::Anycast;
-        let new = NewQueue {
-            name: Arc::clone(name),
-            address: router.ensure_address(None, name, &[routing], false, turn),
-            routing,
-            filter: Arc::default(),
-            user: Arc::default(),
-            options: QueueOptions::of_broker(),
-            durable,
-            auto_created: false,
-        };
-        router.create_queue(None, new, turn)
-    });
-    router.cx.state.reserve_for_broker(id);
-    id
 }
 
 /// When the client that has waited longest stops waiting for some mirror.
@@ -166,25 +142,55 @@ pub(super) fn sync_deadline(cx: &Context) -> Option<Instant> {
     Some(since.after(late.filter_map(|it| it.settings.sync_timeout()).min()?))
 }
 
-/// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
-pub(super) fn review_sync(cx: &mut Context, turn: &mut Turn<'_>) {
-    let oldest = cx.mirrors.holds.oldest();
-    for source in cx.mirrors.sources.iter_mut().filter(|it| it.settings.sync) {
-        let Some(timeout) = source.settings.sync_timeout() else {
-            continue;
-        };
-        if !source.is_sync {
-            let (events, millis) = source.lag(&cx.state, turn.now.wall);
-            if events == 0 || u128::from(millis) < timeout.as_millis() / 4 {
-                source.is_sync = true;
-                log(&source.name, MirrorNotice::SyncResumed, turn);
+impl MirrorWriter<'_> {
+    /// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.
+    pub(super) fn forget_others(&mut self, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
+        let cx = &mut *self.cx;
+        let mut unit = Vec::new();
+        for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
+            if let Some(name) = entry.key.strip_prefix(KEY).filter(|it| !wanted(it)) {
+                unit.push(Record::SettingRemoved(entry.id));
+                let queue = cx.state.queues.named(&queue_name(name));
+                let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
+                log(&name.into(), MirrorNotice::Removed { events }, turn);
             }
-        } else if let Some((event, since)) = oldest
-            && since.after(timeout) <= turn.now.monotonic
-            && source.delays(&cx.state, event)
-        {
-            source.is_sync = false;
-            log(&source.name, MirrorNotice::SyncTimedOut(timeout), turn);
+        }
+        cx.commit(None, &unit, true, turn);
+    }
+
+    /// The record of how far a mirror's backlog has been sent.
+    pub(super) fn progress_record(&mut self, index: usize, turn: &mut Turn<'_>) -> Record {
+        let cx = &mut *self.cx;
+        let source = &cx.mirrors.sources[index];
+        let key = format!("{KEY}{}", source.name).into();
+        let value = source
+            .backlog
+            .map(|(address, message)| format!("{} {}", address.0, message.0));
+        cx.for_mirrors()
+            .entry_record(Table::Mirrors, key, &value.unwrap_or_default(), turn)
+    }
+
+    /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
+    pub(super) fn review_sync(&mut self, turn: &mut Turn<'_>) {
+        let cx = &mut *self.cx;
+        let oldest = cx.mirrors.holds.oldest();
+        for source in cx.mirrors.sources.iter_mut().filter(|it| it.settings.sync) {
+            let Some(timeout) = source.settings.sync_timeout() else {
+                continue;
+            };
+            if !source.is_sync {
+                let (events, millis) = source.lag(&cx.state, turn.now.wall);
+                if events == 0 || u128::from(millis) < timeout.as_millis() / 4 {
+                    source.is_sync = true;
+                    log(&source.name, MirrorNotice::SyncResumed, turn);
+                }
+            } else if let Some((event, since)) = oldest
+                && since.after(timeout) <= turn.now.monotonic
+                && source.delays(&cx.state, event)
+            {
+                source.is_sync = false;
+                log(&source.name, MirrorNotice::SyncTimedOut(timeout), turn);
+            }
         }
     }
 }

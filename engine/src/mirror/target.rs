@@ -15,238 +15,253 @@ use hind_model::message::Message;
 use hind_model::selector::Selector;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
-use super::duplicates::remember;
+use super::Applied;
 use super::removal::take_early;
 use crate::context::own_address::is_announced;
 use crate::management::QueueConfiguration;
 use crate::routed::Chosen;
 use crate::routing::bindings::{NewQueue, check_new_binding};
-use crate::routing::delete_address::AddressDeletions;
-use crate::routing::mirror::{choose_locally, mirror_message, place_mirrored};
-use crate::routing::{Router, note_unrouted};
+use crate::routing::mirror::choose_locally;
+use crate::routing::note_unrouted;
 use crate::turn::Turn;
 
-/// Stores a message, which `wrapped` carries, on the local queues.
-pub(super) fn store(
-    router: &mut Router<'_>,
-    from: ConnectionId,
-    (event, mut message): (&MirrorEvent<'_>, Message),
-    turn: &mut Turn<'_>,
-) -> Result<(), Refusal> {
-    let name = split_fqqn(event.address).0;
-    let is_wanted = *router.cx.node_id != *event.origin && is_announced(&router.cx.settings, name);
-    let Some(mut unit) = is_wanted
-        .then(|| remember(router.cx, event, turn))
-        .flatten()
-    else {
-        router.cx.wait_for_everything(from, turn);
-        return Ok(());
-    };
-    let address = address_for(router, name, turn)?;
-    let identity = MirrorId {
-        origin: event.origin,
-        id: event.id,
-    };
-    let known = address
-        .and_then(|id| router.cx.state.addresses.get(id))
-        .map(|it| &it.record.name);
-    message.address = known
-        .filter(|it| ***it == *event.address)
-        .map_or_else(|| event.address.into(), Arc::clone);
-    message.properties = identity.on(&message.properties.without_forwarding_headers());
-    message.id = MessageId(router.cx.new_id(turn));
-    let (mut chosen, is_exact) = choose(router, event, (&message, address), turn.now.wall);
-    let mut events = Vec::new();
-    if let Some(address) = address {
-        if chosen.is_empty() {
-            let cx = &mut *router.cx;
-            note_unrouted(
-                &mut cx.state,
-                &cx.settings,
-                address,
-                None,
-                message.published.is_some(),
-                turn,
-            );
-        } else if let Some(address) = router.cx.state.addresses.get_mut(address) {
-            address.routed += 1;
-        }
-        if router.cx.mirrors.is_on() {
-            mirror_message(
-                router,
-                (&message, address),
-                (&chosen, is_exact),
-                Some(from),
-                &mut events,
-                turn,
-            );
-        }
-    }
-    for (queue, why) in take_early(router.cx, identity, &mut chosen, &mut unit) {
-        router
-            .cx
-            .mirror_removal_of(queue, &message, why, &mut unit, turn);
-    }
-    let routed = place_mirrored(router, message, chosen, events, turn);
-    routed.records(&mut unit);
-    router
-        .cx
-        .commit(Some(from), &unit, routed.message.durable, turn);
-    let paging = routed.paged.first().map(|it| it.address);
-    routed.enqueue(router.cx, router.pages, Some(from), turn);
-    paging
-        .into_iter()
-        .for_each(|it| router.pages.wait_for_pages(router.cx, from, it, turn));
-    Ok(())
-}
-
-/// The address of a message. A missing one is created for the queues of wildcard addresses.
-fn address_for(
-    router: &mut Router<'_>,
-    name: &str,
-    turn: &mut Turn<'_>,
-) -> Result<Option<AddressId>, Refusal> {
-    let addresses = &router.cx.state.addresses;
-    if addresses.id(name).is_none() && addresses.has_queues_for(name) {
-        check_new_binding(router.cx, name)?;
-        router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn);
-    }
-    Ok(router.cx.state.addresses.id(name))
-}
-
-/// The queues of a message, and whether the event has named them.
-fn choose(
-    router: &mut Router<'_>,
-    event: &MirrorEvent<'_>,
-    (message, address): (&Message, Option<AddressId>),
-    wall: u64,
-) -> (Chosen, bool) {
-    let (name, qualified) = split_fqqn(event.address);
-    let named = match event.queues.is_empty() {
-        true => qualified.as_slice(),
-        false => &event.queues,
-    };
-    if let Some(address) = address.filter(|_| named.is_empty()) {
-        return (choose_locally(router, message, address, wall), false);
-    }
-    router.cx.state.work.spend_each(named.len());
-    let (cx, mut chosen) = (&*router.cx, Chosen::default());
-    let mut queues = Vec::from_iter(named.iter().filter_map(|it| cx.state.queues.named(it)));
-    queues.sort_unstable_by_key(|it| it.id());
-    queues.dedup_by_key(|it| it.id());
-    for queue in queues.into_iter().filter(|it| cx.is_mirrored(it)) {
-        let of = queue.address_name();
-        if **of == *name || cx.settings.wildcard.matches(of, name) {
-            chosen.add(queue, message);
-        }
-    }
-    (chosen, true)
-}
-
-/// Creates or deletes an address or a queue.
-pub(super) fn bind(
-    router: &mut Router<'_>,
-    deletions: &mut AddressDeletions,
-    from: ConnectionId,
-    (event, body): (&MirrorEvent<'_>, &str),
-    turn: &mut Turn<'_>,
-) -> Result<(), Refusal> {
-    // A deletion that is applied again would take the messages with it that have followed it.
-    let unit = match event.id {
-        0 => Some(Default::default()),
-        _ => remember(router.cx, event, turn),
-    };
-    if let Some(unit) = unit {
-        match event.action {
-            Action::CreateQueue => create_queue(router, body, turn)?,
-            Action::DeleteQueue => {
-                let queue = event
-                    .queues
-                    .first()
-                    .and_then(|it| router.cx.state.queues.named(it));
-                if let Some(queue) = queue.filter(|it| router.cx.is_mirrored(it)) {
-                    router.delete_queue(Some(from), queue.id(), turn);
-                }
+impl Applied<'_> {
+    /// Stores a message on the local queues.
+    pub(super) fn store(
+        &mut self,
+        from: ConnectionId,
+        (event, mut message): (&MirrorEvent<'_>, Message),
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let name = split_fqqn(event.address).0;
+        let is_wanted = *self.router.cx.node_id != *event.origin
+            && is_announced(&self.router.cx.settings, name);
+        let Some(mut unit) = is_wanted
+            .then(|| self.router.cx.for_mirrors().remember(event, turn))
+            .flatten()
+        else {
+            self.router.cx.wait_for_everything(from, turn);
+            return Ok(());
+        };
+        let address = self.address_for(name, turn)?;
+        let identity = MirrorId {
+            origin: event.origin,
+            id: event.id,
+        };
+        let known = address
+            .and_then(|id| self.router.cx.state.addresses.get(id))
+            .map(|it| &it.record.name);
+        message.address = known
+            .filter(|it| ***it == *event.address)
+            .map_or_else(|| event.address.into(), Arc::clone);
+        message.properties = identity.on(&message.properties.without_forwarding_headers());
+        message.id = MessageId(self.router.cx.new_id(turn));
+        let (mut chosen, is_exact) = self.choose(event, (&message, address), turn.now.wall);
+        let mut events = Vec::new();
+        if let Some(address) = address {
+            if chosen.is_empty() {
+                let cx = &mut *self.router.cx;
+                note_unrouted(
+                    &mut cx.state,
+                    &cx.settings,
+                    address,
+                    None,
+                    message.published.is_some(),
+                    turn,
+                );
+            } else if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
+                address.routed += 1;
             }
-            _ => change_address(router, deletions, from, (event.action, body), turn)?,
+            if self.router.cx.mirrors.is_on() {
+                self.router.cx.for_mirrors().mirror_message(
+                    self.router.pages,
+                    (&message, address),
+                    (&chosen, is_exact),
+                    Some(from),
+                    &mut events,
+                    turn,
+                );
+            }
         }
-        router.cx.commit(Some(from), &unit, true, turn);
+        for (queue, why) in take_early(self.router.cx, identity, &mut chosen, &mut unit) {
+            self.router
+                .cx
+                .for_mirrors()
+                .mirror_removal_of(queue, &message, why, &mut unit, turn);
+        }
+        let routed = self
+            .router
+            .cx
+            .for_mirrors()
+            .place_mirrored(message, chosen, events, turn);
+        routed.records(&mut unit);
+        self.router
+            .cx
+            .commit(Some(from), &unit, routed.message.durable, turn);
+        let paging = routed.paged.first().map(|it| it.address);
+        routed.enqueue(self.router.cx, self.router.pages, Some(from), turn);
+        paging.into_iter().for_each(|it| {
+            self.router
+                .pages
+                .wait_for_pages(self.router.cx, from, it, turn)
+        });
+        Ok(())
     }
-    router.cx.wait_for_everything(from, turn);
-    Ok(())
-}
 
-fn change_address(
-    router: &mut Router<'_>,
-    deletions: &mut AddressDeletions,
-    from: ConnectionId,
-    (action, body): (Action, &str),
-    turn: &mut Turn<'_>,
-) -> Result<(), Refusal> {
-    const MALFORMED: Refusal =
-        Refusal::Unknown("address: the mirror's command is not a JSON object with a name");
-    let json = Json::parse(body).map_err(|_| MALFORMED)?;
-    let name = json.get("name").and_then(Json::as_text).ok_or(MALFORMED)?;
-    let flag = |name| json.get(name).and_then(Json::as_flag) == Some(true);
-    if flag("temporary") || flag("internal") || !is_announced(&router.cx.settings, name) {
-        return Ok(());
-    }
-    match (action, router.cx.state.addresses.id(name)) {
-        (Action::DeleteAddress, Some(id)) if router.cx.is_mirrored_address(id) => {
-            deletions.delete_address_and_queues(router, from, id, turn);
+    /// The address of a message. A missing one is created for the queues of wildcard addresses.
+    fn address_for(
+        &mut self,
+        name: &str,
+        turn: &mut Turn<'_>,
+    ) -> Result<Option<AddressId>, Refusal> {
+        let addresses = &self.router.cx.state.addresses;
+        if addresses.id(name).is_none() && addresses.has_queues_for(name) {
+            check_new_binding(self.router.cx, name)?;
+            self.router
+                .ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn);
         }
-        (Action::AddAddress, None) => {
-            check_new_binding(router.cx, name)?;
-            let listed = json.get("routingTypes");
-            let listed = (0..2).filter_map(|at| listed?.at(at)?.as_number());
-            let routing = listed.map(|it| {
-                if it == 1 {
-                    RoutingType::Anycast
-                } else {
-                    RoutingType::Multicast
-                }
-            });
-            router.ensure_address(
-                None,
-                &name.into(),
-                &Vec::from_iter(routing),
-                flag("auto-created"),
-                turn,
+        Ok(self.router.cx.state.addresses.id(name))
+    }
+
+    /// The queues of a message, and whether the event has named them.
+    fn choose(
+        &mut self,
+        event: &MirrorEvent<'_>,
+        (message, address): (&Message, Option<AddressId>),
+        wall: u64,
+    ) -> (Chosen, bool) {
+        let (name, qualified) = split_fqqn(event.address);
+        let named = match event.queues.is_empty() {
+            true => qualified.as_slice(),
+            false => &event.queues,
+        };
+        if let Some(address) = address.filter(|_| named.is_empty()) {
+            return (
+                choose_locally(&mut self.router, message, address, wall),
+                false,
             );
         }
-        _ => {}
+        self.router.cx.state.work.spend_each(named.len());
+        let (cx, mut chosen) = (&*self.router.cx, Chosen::default());
+        let mut queues = Vec::from_iter(named.iter().filter_map(|it| cx.state.queues.named(it)));
+        queues.sort_unstable_by_key(|it| it.id());
+        queues.dedup_by_key(|it| it.id());
+        for queue in queues.into_iter().filter(|it| cx.is_mirrored(it)) {
+            let of = queue.address_name();
+            if **of == *name || cx.settings.wildcard.matches(of, name) {
+                chosen.add(queue, message);
+            }
+        }
+        (chosen, true)
     }
-    Ok(())
-}
 
-/// Creates a queue, and its address whatever the settings say: the source has both. An existing queue is left alone.
-fn create_queue(router: &mut Router<'_>, body: &str, turn: &mut Turn<'_>) -> Result<(), Refusal> {
-    const MALFORMED: Refusal =
-        Refusal::Unknown("queue: the mirror's command is not a valid queue configuration");
-    let config = QueueConfiguration::parse(body).map_err(|_| MALFORMED)?;
-    let (cx, name) = (&*router.cx, config.address());
-    let is_own = !is_announced(&cx.settings, &name) || !is_announced(&cx.settings, &config.name);
-    if is_own || cx.state.queues.named(&config.name).is_some() {
-        return Ok(());
+    /// Creates or deletes an address or a queue.
+    pub(super) fn bind(
+        &mut self,
+        from: ConnectionId,
+        (event, body): (&MirrorEvent<'_>, &str),
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        // A deletion that is applied again would take the messages with it that have followed it.
+        let unit = match event.id {
+            0 => Some(Default::default()),
+            _ => self.router.cx.for_mirrors().remember(event, turn),
+        };
+        if let Some(unit) = unit {
+            match event.action {
+                Action::CreateQueue => self.create_queue(body, turn)?,
+                Action::DeleteQueue => {
+                    let queue = event
+                        .queues
+                        .first()
+                        .and_then(|it| self.router.cx.state.queues.named(it));
+                    if let Some(queue) = queue.filter(|it| self.router.cx.is_mirrored(it)) {
+                        self.router.delete_queue(Some(from), queue.id(), turn);
+                    }
+                }
+                _ => self.change_address(from, (event.action, body), turn)?,
+            }
+            self.router.cx.commit(Some(from), &unit, true, turn);
+        }
+        self.router.cx.wait_for_everything(from, turn);
+        Ok(())
     }
-    check_new_binding(cx, &config.name)?;
-    check_new_binding(cx, &name)?;
-    let filter = config.filter.as_deref().unwrap_or_default();
-    Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-    let settings = cx.settings_for(&name);
-    let routing = config
-        .routing
-        .unwrap_or(settings.default_queue_routing_type);
-    let new = NewQueue {
-        name: config.name.as_str().into(),
-        address: router.ensure_address(None, &name, &[routing], true, turn),
-        routing,
-        filter: filter.into(),
-        user: config.user.as_deref().unwrap_or_default().into(),
-        options: config.options.resolve(&settings),
-        durable: config.durable.unwrap_or(true),
-        auto_created: config.auto_created,
-    };
-    router.create_queue(None, new, turn);
-    Ok(())
+
+    fn change_address(
+        &mut self,
+        from: ConnectionId,
+        (action, body): (Action, &str),
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        const MALFORMED: Refusal =
+            Refusal::Unknown("address: the mirror's command is not a JSON object with a name");
+        let json = Json::parse(body).map_err(|_| MALFORMED)?;
+        let name = json.get("name").and_then(Json::as_text).ok_or(MALFORMED)?;
+        let flag = |name| json.get(name).and_then(Json::as_flag) == Some(true);
+        if flag("temporary") || flag("internal") || !is_announced(&self.router.cx.settings, name) {
+            return Ok(());
+        }
+        match (action, self.router.cx.state.addresses.id(name)) {
+            (Action::DeleteAddress, Some(id)) if self.router.cx.is_mirrored_address(id) => {
+                self.deletions
+                    .delete_address_and_queues(&mut self.router, from, id, turn);
+            }
+            (Action::AddAddress, None) => {
+                check_new_binding(self.router.cx, name)?;
+                let listed = json.get("routingTypes");
+                let listed = (0..2).filter_map(|at| listed?.at(at)?.as_number());
+                let routing = listed.map(|it| {
+                    if it == 1 {
+                        RoutingType::Anycast
+                    } else {
+                        RoutingType::Multicast
+                    }
+                });
+                self.router.ensure_address(
+                    None,
+                    &name.into(),
+                    &Vec::from_iter(routing),
+                    flag("auto-created"),
+                    turn,
+                );
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Creates a queue, and its address whatever the settings say: the source has both. An existing queue is left alone.
+    fn create_queue(&mut self, body: &str, turn: &mut Turn<'_>) -> Result<(), Refusal> {
+        const MALFORMED: Refusal =
+            Refusal::Unknown("queue: the mirror's command is not a valid queue configuration");
+        let config = QueueConfiguration::parse(body).map_err(|_| MALFORMED)?;
+        let (cx, name) = (&*self.router.cx, config.address());
+        let is_own =
+            !is_announced(&cx.settings, &name) || !is_announced(&cx.settings, &config.name);
+        if is_own || cx.state.queues.named(&config.name).is_some() {
+            return Ok(());
+        }
+        check_new_binding(cx, &config.name)?;
+        check_new_binding(cx, &name)?;
+        let filter = config.filter.as_deref().unwrap_or_default();
+        Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        let settings = cx.settings_for(&name);
+        let routing = config
+            .routing
+            .unwrap_or(settings.default_queue_routing_type);
+        let new = NewQueue {
+            name: config.name.as_str().into(),
+            address: self
+                .router
+                .ensure_address(None, &name, &[routing], true, turn),
+            routing,
+            filter: filter.into(),
+            user: config.user.as_deref().unwrap_or_default().into(),
+            options: config.options.resolve(&settings),
+            durable: config.durable.unwrap_or(true),
+            auto_created: config.auto_created,
+        };
+        self.router.create_queue(None, new, turn);
+        Ok(())
+    }
 }

@@ -69,7 +69,8 @@ fn end_packet(
     let mut unit = Unit::new();
     if kept {
         let why = Departure::Acknowledged;
-        cx.mirror_removal((flight.queue, flight.message), why, &mut unit, turn);
+        cx.for_mirrors()
+            .mirror_removal((flight.queue, flight.message), why, &mut unit, turn);
         acknowledge_flight(&mut cx.state, flight, &mut unit, turn);
         unit.push(Record::PacketAcknowledged {
             session: id,

@@ -420,7 +420,8 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
                     origin: "",
                     id: flight.message.0,
                 };
-                cx.mirror_departure(key, (own, true), why, &mut unit, turn);
+                cx.for_mirrors()
+                    .mirror_departure(key, (own, true), why, &mut unit, turn);
                 remove_paged(
                     &mut cx.state,
                     flight.queue,

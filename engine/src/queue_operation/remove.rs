@@ -39,7 +39,8 @@ pub(crate) fn remove_message(
     if why == Departure::Acknowledged {
         cx.log_acknowledged(queue_id, message, turn);
     }
-    cx.mirror_removal((queue_id, message), why, unit, turn);
+    cx.for_mirrors()
+        .mirror_removal((queue_id, message), why, unit, turn);
     let Some(queue) = cx.state.queues.get_mut(queue_id) else {
         return;
     };

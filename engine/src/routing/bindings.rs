@@ -13,7 +13,6 @@ use hind_model::security::permissions::Permission;
 use super::Router;
 use super::cluster::remote_address::remote_temporary;
 use super::delete_address::AddressDeletions;
-use super::mirror::mirror_deletion;
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
 use crate::context::Context;
@@ -326,7 +325,9 @@ impl Router<'_> {
         let announced = self.cluster.announcement_of(self.cx, id);
         self.cluster.note_deleted_local_queue(self.cx, id);
         let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
-        mirror_deletion(self.cx, Subject::Queue(id), &mut unit, turn);
+        self.cx
+            .for_mirrors()
+            .mirror_deletion(Subject::Queue(id), &mut unit, turn);
         self.cx.commit(from, &unit, true, turn);
         if !durable {
             self.cx.state.remove_queue(id, turn.storage.live());
@@ -380,7 +381,9 @@ impl Router<'_> {
         let address = self.cx.state.addresses.get(id);
         let record = address.map(|address| address.record.clone());
         let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
-        mirror_deletion(self.cx, Subject::Address(id), &mut unit, turn);
+        self.cx
+            .for_mirrors()
+            .mirror_deletion(Subject::Address(id), &mut unit, turn);
         self.cx.commit(from, &unit, false, turn);
         self.cx.sites.note(Subject::Address(id));
         if let Some(record) = record {

@@ -370,7 +370,14 @@ impl Router<'_> {
         if self.cx.mirrors.is_on() {
             let is_exact = named.is_some() || target.queue.is_some();
             let (sent, copies) = ((&*message, target.address), &mut diverted.copies);
-            mirror::mirror_message(self, sent, (&chosen, is_exact), from, copies, turn);
+            self.cx.for_mirrors().mirror_message(
+                self.pages,
+                sent,
+                (&chosen, is_exact),
+                from,
+                copies,
+                turn,
+            );
         }
         chosen.stage(self.cx);
         Routed {
