@@ -34,6 +34,7 @@ fn a_new_mirror_sends_the_backlog_in_order_and_once_despite_traffic_and_restarts
     let of_all = AddressSettingsOverrides {
         max_size_messages: Some(Some(100)),
         page_size_bytes: Some(50_000),
+        max_read_page_bytes: Some(None),
         ..Default::default()
     };
     let (mut source, mut target) = (site(1, &of_all, None), site(2, &of_all, None));
@@ -149,6 +150,7 @@ fn dead_and_expired_messages_are_on_the_same_queues_at_both_sites_until_they_are
     target.restart();
     source.open_reader(3, "orders");
     for delivery in 1..=30 {
+        source.rest();
         source.settle(
             3,
             1,

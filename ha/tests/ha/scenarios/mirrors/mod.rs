@@ -86,6 +86,7 @@ fn sites(mirror: Mirror) -> Arc<SiteSettings> {
 
 fn settings(of_all: &AddressSettingsOverrides) -> Settings {
     let mut settings = Settings::default();
+    settings.journal.file_size = 256 * 1024;
     let _ = settings.engine.address_settings.insert("#", of_all.clone());
     settings
 }
@@ -213,6 +214,7 @@ impl Broker {
             Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None)),
         );
         self.lose(READER);
+        self.rest();
         taken
     }
 
@@ -259,6 +261,7 @@ impl Broker {
         self.rest();
         let confirmed = self.told(IN).iter().filter(|it| *it == "done 2").count();
         self.lose(IN);
+        self.rest();
         confirmed
     }
 

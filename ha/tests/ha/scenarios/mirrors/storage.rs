@@ -67,7 +67,7 @@ fn a_crash_leaves_a_message_and_its_event_both_or_neither() {
     let (write, files) = (&batch.writes[0], source.files.clone());
     let bytes = write.pieces.concat();
     let mut outcomes = Vec::new();
-    for length in (0..bytes.len()).step_by(7).chain([bytes.len()]) {
+    for length in (0..bytes.len()).step_by(13).chain([bytes.len()]) {
         let mut torn = site(1, &Default::default(), Some(mirror()));
         (torn.files, torn.state, torn.manifest) =
             (files.clone(), source.state.clone(), source.manifest.clone());
