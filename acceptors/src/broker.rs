@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use hind_config::Settings;
 use hind_config::broker::journal::LockMonitor;
 use hind_connections::acceptor::options::WhilePassive;
 use hind_connections::acceptor::tls;
@@ -21,7 +22,7 @@ use hind_connections::vote_server::{VoteServer, VoteServerOptions};
 use hind_disk::parking::Parking;
 use hind_disk::store_lock::StoreLock;
 use hind_ha::input::Input;
-use hind_logging::catalogue::server;
+use hind_logging::catalogue::{connection_routers, server};
 use hind_logging::line::{self, Line};
 use hind_logging::lines;
 use hind_logging::quota::Quota;
@@ -74,7 +75,7 @@ impl Broker {
         options: BrokerOptions,
         node: Box<dyn NodeInterface>,
     ) -> Result<BrokerHandle, StartError> {
-        Self::start_with(options, node, LockMonitor::default())
+        Self::start_with(options, node, None)
     }
 
     /// As [`Broker::start`], with the settings for which the released [`BrokerOptions`] has no field.
@@ -85,7 +86,7 @@ impl Broker {
     pub fn start_with(
         options: BrokerOptions,
         node: Box<dyn NodeInterface>,
-        lock_monitor: LockMonitor,
+        settings: Option<&Settings>,
     ) -> Result<BrokerHandle, StartError> {
         let began = Instant::now();
         if options.frugal {
@@ -104,7 +105,11 @@ impl Broker {
         let deferred = Arc::new(DeferredEffects::default());
         let context = Arc::new(context(&options, node, disks.port(&options), &deferred));
         let turn = Arc::clone(&context.turn);
+        let lock_monitor = settings.map(|it| it.lock_monitor).unwrap_or_default();
         let store = store_lock(&options, lock_monitor)?;
+        if store.is_none() && options.peers.is_none() {
+            context.peers.broadcasts.await_node_id();
+        }
         if store.is_none() {
             disks.open(&options, &turn)?;
             open_vote_server(&options, &context);
@@ -136,8 +141,16 @@ impl Broker {
             let started = analyzer::start(analyzer, monitored);
             started.map_err(failing("the critical analyzer cannot be started"))?;
         }
+        match settings {
+            Some(settings) => announce_outside_cluster(settings, &context.peers),
+            None => warn_of_routers(&options),
+        }
         let supervisor =
             Supervisor::new(options, Arc::clone(&context), kept, address_sender, began);
+        if let Some(settings) = settings {
+            supervisor.routers.attach();
+            supervisor.routers.configure(&settings.connection_routers);
+        }
         let monitor = Arc::clone(&supervisor.monitor);
         let timer = Arc::clone(&turn);
         tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
@@ -207,6 +220,7 @@ fn context(
     SharedContext {
         peers,
         vote_server: OnceLock::new(),
+        routing: OnceLock::new(),
         serves: watch::Sender::new(false),
         clock,
         turn: Arc::new(turn),
@@ -244,6 +258,29 @@ fn log_start(options: &BrokerOptions) {
     options.start_lines.iter().for_each(Line::log);
     for (module, key) in &options.modules {
         lines::protocol(module, key).log();
+    }
+}
+
+/// A broker without a cluster connection broadcasts too, for the connection routers and clients that use discovery.
+fn announce_outside_cluster(settings: &Settings, peers: &Peers) {
+    if settings.cluster.connections.is_empty() {
+        peers.broadcasts.await_node_id();
+        for group in &settings.cluster.broadcast_groups {
+            let name = peers.broadcast_name().to_owned();
+            peers.broadcasts.spawn(group.clone(), name, Arc::default());
+        }
+    }
+}
+
+fn warn_of_routers(options: &BrokerOptions) {
+    for acceptor in &options.acceptors {
+        if let Some(router) = acceptor.router() {
+            connection_routers::NOT_STARTED.log(format!(
+                "Connection router {router} does not run, so acceptor {} serves all its clients itself. Embed the broker with \
+                 the crate hind.",
+                acceptor.name
+            ));
+        }
     }
 }
 

@@ -33,6 +33,7 @@ use hind_logging::catalogue::{journal, limits, log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
 use hind_logging::pair_lines;
+use hind_routers::ConnectionRouters;
 use hind_startup::disks::Disks;
 use hind_startup::options::{AcceptorOptions, BrokerOptions};
 use hind_startup::{assembly, sites};
@@ -78,6 +79,7 @@ pub struct Supervisor {
     connections: TaskTracker,
     outgoing: Outgoing,
     searches: Searches,
+    pub(crate) routers: Arc<ConnectionRouters>,
     announcer: Announcer,
     watchdog: Watchdog,
     pub(crate) monitor: Arc<BrokerMonitor>,
@@ -131,6 +133,7 @@ impl Supervisor {
             coordinators: Coordinators::default(),
             outgoing: Outgoing::new(&context, assembly::outgoing(&options), sites::amqp),
             searches: Searches::default(),
+            routers: Arc::new(ConnectionRouters::new(&context)),
             announcer: Announcer {
                 name: options.name.clone(),
                 version: options.version.clone(),
@@ -276,6 +279,7 @@ impl Supervisor {
                 self.binding = None;
                 self.context.serves.send_replace(false);
                 self.outgoing.stop_serving();
+                self.routers.stop();
                 self.acceptors.close().await;
                 self.acceptors.disconnect_after(self.options.stop_grace);
                 self.monitor.set_stopping();
@@ -303,7 +307,10 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
             DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {
-                self.replace_acceptors(&removed, added).await
+                self.reload_routers();
+                if !(removed.is_empty() && added.is_empty()) {
+                    self.replace_acceptors(&removed, added).await;
+                }
             }
             DeferredEffect::Lock(name, state, done) => {
                 self.apply_lock_state(&name, state).await;

@@ -16,6 +16,7 @@ use crate::broker::addresses::{self, Address};
 use crate::broker::bridges::BridgeContext;
 use crate::broker::broker_connections::{self, SiteContext};
 use crate::broker::colocated::Colocation;
+use crate::broker::connection_routers::{self, ConnectionRouter, RouterContext};
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
 use crate::broker::discovery_groups::DiscoveryGroups;
@@ -54,6 +55,9 @@ pub struct Settings {
     pub core_subscription_names: bool,
     /// The acceptors, in the order of the file.
     pub acceptors: Vec<Acceptor>,
+    /// The connection routers that acceptors can name.
+    #[doc(hidden)]
+    pub connection_routers: Vec<ConnectionRouter>,
     /// The locks that decide whether some of them are open.
     pub lock_coordinators: Vec<LockCoordinator>,
     /// The cluster connections, credentials and broadcast groups.
@@ -169,6 +173,13 @@ pub(crate) fn read(
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
     passive_note::note(&ha_policy, &acceptors, findings);
+    let routers = RouterContext {
+        connectors: &connectors,
+        cluster: &cluster,
+        groups: &forwarding.discovery_groups,
+        codec: &codec,
+    };
+    let connection_routers = connection_routers::read(core, &acceptors, routers, findings);
     let addresses = addresses::read(core, findings);
     let (rbac, is_for_messages) = core::rbac(core, findings);
     let lock_coordinators = lock_coordinators::read(core, &acceptors, context, findings);
@@ -186,6 +197,7 @@ pub(crate) fn read(
         persistence_enabled,
         core_subscription_names,
         lock_coordinators,
+        connection_routers,
         acceptors,
         cluster,
         reported: Reported::read(core, &connectors, findings),

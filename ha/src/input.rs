@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 pub use hind_engine::flow_control::DiskSpace;
+use hind_engine::management::connection_router::RouterReport;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
 use hind_engine::management::host::{HostAnswer, HostState};
 use hind_engine::settings::reload::Reloadable;
@@ -75,6 +76,9 @@ pub enum Input {
     Managed(Ticket, Box<HostAnswer>),
     /// The state of the host, for management.
     HostState(Box<HostState>),
+    /// A report of the host's connection routers. A node that does not serve ignores it.
+    #[doc(hidden)]
+    ConnectionRouter(Box<RouterReport>),
     /// An operator's request.
     Operator(Operation),
     /// A management query. [`Node::take_answers`](crate::Node::take_answers) has its answer after this turn or a later one.

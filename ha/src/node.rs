@@ -294,6 +294,7 @@ impl Node {
             | Input::DiskSpace(_)
             | Input::Configuration(_)
             | Input::Managed(..)
+            | Input::ConnectionRouter(_)
             | Input::Time => {
                 if matches!(input, Input::Time) {
                     self.decide(now, effects, Pair::tick);
@@ -454,6 +455,7 @@ impl Node {
             Input::OutgoingEnded(OutgoingId::Engine(number), reason) => {
                 engine.outgoing_ended(number, reason, turn)
             }
+            Input::ConnectionRouter(report) => engine.router_reported(*report, turn),
             Input::Time => engine.expire(turn),
             Input::Start
             | Input::Disk(_)

@@ -77,9 +77,9 @@ impl Runner {
             let node = assembly::node(&config.settings).map_err(|error| {
                 Error::failed(format!("Cannot get random bytes for ids: {error}"))
             })?;
-            let lock_monitor = config.settings.lock_monitor;
-            let broker = Broker::start_with(config.options.clone(), node, lock_monitor)
-                .map_err(|error| Error::failed(format!("Cannot start the broker: {error}")))?;
+            let broker =
+                Broker::start_with(config.options.clone(), node, Some(&config.settings))
+                    .map_err(|error| Error::failed(format!("Cannot start the broker: {error}")))?;
             colocation.iter().for_each(|it| it.attach(&broker));
             let (ending, cause) = broker.serve_until(self.until_stop(), |open| {
                 self.publish(match open {

@@ -23,10 +23,6 @@ pub struct Caller {
 
 /// A kind of manageable resource.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[expect(
-    clippy::manual_non_exhaustive,
-    reason = "the hidden variant is a real one"
-)]
 pub enum Kind {
     /// The broker.
     Broker,
@@ -47,6 +43,9 @@ pub enum Kind {
     /// A connection to another site.
     #[doc(hidden)]
     BrokerConnection,
+    /// A connection router.
+    #[doc(hidden)]
+    ConnectionRouter,
 }
 
 /// A manageable resource.

@@ -7,6 +7,8 @@ mod embedding;
 mod encodings;
 mod holdback;
 pub mod options;
+#[doc(hidden)]
+pub mod routing;
 mod text;
 mod tunnelling;
 mod upload;
@@ -89,6 +91,12 @@ pub trait Connection: Send + fmt::Debug {
     /// Handles a [`Reattachment::Wanted`] for a name that no machine has. This machine keeps the socket.
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
+    }
+
+    /// The machine's interface for a connection router; `None` if the protocol is not routed.
+    #[doc(hidden)]
+    fn routable(&mut self) -> Option<&mut dyn routing::Routable> {
+        None
     }
 }
 

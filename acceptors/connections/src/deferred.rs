@@ -34,7 +34,7 @@ pub enum DeferredEffect {
     Arbiter(Asked),
     /// The new state of a coordinator's lock. The sender is answered when its acceptors have opened or closed.
     Lock(Arc<str>, LockState, oneshot::Sender<()>),
-    /// The names of the acceptors to remove, and the acceptors to add.
+    /// The configuration was reloaded: the names of the acceptors to remove, and the acceptors to add.
     Rebuild(Vec<String>, Vec<AcceptorOptions>),
     /// The answer to a management operation that has run in the background.
     Managed(Ticket, HostAnswer),

@@ -194,10 +194,9 @@ impl Runner {
         }
         let node = assembly::node(&settings).map_err(|it| it.to_string())?;
         let scales_down = settings.acceptors.is_empty();
-        let lock_monitor = settings.lock_monitor;
-        self.state.lock().settings = Some(settings);
+        self.state.lock().settings = Some(settings.clone());
         let broker =
-            Broker::start_with(options, node, lock_monitor).map_err(|it| it.to_string())?;
+            Broker::start_with(options, node, Some(&settings)).map_err(|it| it.to_string())?;
         self.state.lock().turn = Arc::downgrade(broker.turn());
         let mut serves = broker.context().serves.subscribe();
         let mut is_stranded = false;

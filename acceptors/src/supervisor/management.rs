@@ -34,6 +34,13 @@ impl Supervisor {
                 self.context.peers.broadcasts.switch(name, is_started);
                 self.answer(ticket, Ok(Json::Null));
             }
+            HostRequest::ConnectionRouter(name, request) => {
+                let (routers, deferred) = (Arc::clone(&self.routers), Arc::clone(&self.deferred));
+                tokio::spawn(async move {
+                    let answer = routers.manage(&name, request).await;
+                    deferred.put(DeferredEffect::Managed(ticket, answer));
+                });
+            }
             HostRequest::ReloadAcceptor(name) => {
                 let keys = self.acceptors.keys_of(&name);
                 self.in_background(ticket, move || {
@@ -58,6 +65,14 @@ impl Supervisor {
                     files(instance)?.export().map(|()| (Json::Null, None))
                 });
             }
+        }
+    }
+
+    /// Applies the connection routers of a reloaded configuration.
+    pub(super) fn reload_routers(&self) {
+        let instance = self.options.instance.as_ref();
+        if let Some(routers) = instance.and_then(|it| it.connection_routers()) {
+            self.routers.configure(&routers);
         }
     }
 
@@ -148,7 +163,5 @@ pub(crate) async fn poll_for_changes(
 
 fn apply(news: News, context: &SharedContext, deferred: &DeferredEffects) {
     context.turn.submit(news.input);
-    if !(news.gone.is_empty() && news.come.is_empty()) {
-        deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
-    }
+    deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
 }

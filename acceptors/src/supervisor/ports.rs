@@ -39,6 +39,7 @@ impl Supervisor {
     /// Opens all acceptors to clients, now or as soon as their addresses are available.
     pub(super) async fn open_to_clients(&mut self) {
         self.report_to_node();
+        self.routers.start();
         let now = Instant::now();
         let timeout = match self.has_peer() {
             true => BIND_TIMEOUT,
@@ -70,6 +71,9 @@ impl Supervisor {
             Ok(lines) => {
                 self.context.serves.send_replace(true);
                 self.context.peers.set_passive(false);
+                if let Some(node_id) = self.context.node_id.get() {
+                    self.context.peers.broadcasts.set_node_id(node_id.clone());
+                }
                 self.coordinators.begin();
                 lines.iter().for_each(Line::log);
             }

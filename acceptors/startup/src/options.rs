@@ -10,6 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use hind_arbiters::{ArbiterOptions, CoordinatorOptions};
+use hind_config::broker::connection_routers::ConnectionRouter;
 use hind_config::broker::core::CriticalAnalyzer;
 use hind_config::broker::network_check::NetworkCheck;
 use hind_connections::connector::dialer::Dialer;
@@ -181,6 +182,12 @@ pub trait InstanceFiles: Send + Sync + fmt::Debug {
 
     /// The checksums and errors of the broker properties that were last read, by file name. It must not block.
     fn properties_status(&self) -> Vec<(String, Json)>;
+
+    /// The connection routers that were last read; `None` if they are never read again.
+    #[doc(hidden)]
+    fn connection_routers(&self) -> Option<Vec<ConnectionRouter>> {
+        None
+    }
 }
 
 /// The web server as management sees it. It belongs to the process, and outlives a broker that starts again.

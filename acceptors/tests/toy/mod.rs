@@ -195,6 +195,7 @@ impl ToyNode {
             | Input::Join(..)
             | Input::Lock(..)
             | Input::Managed(..)
+            | Input::ConnectionRouter(_)
             | Input::OutgoingEnded(..)
             | Input::Discovered(..)
             | Input::HostState(_)

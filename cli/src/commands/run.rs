@@ -259,7 +259,7 @@ fn serve(
             acceptors: live.acceptors(),
             ..options.clone()
         };
-        let broker = Broker::start_with(options, node, live.settings().lock_monitor)
+        let broker = Broker::start_with(options, node, Some(&live.settings()))
             .map_err(|error| Failure::new(error.to_string()))?;
         colocation.iter().for_each(|it| it.attach(&broker));
         if let Some(web) = web {

@@ -9,6 +9,8 @@ pub(crate) mod broker_connections;
 pub(crate) mod cluster_connections;
 #[doc(hidden)]
 pub mod colocated;
+#[doc(hidden)]
+pub mod connection_routers;
 pub(crate) mod connectors;
 pub mod core;
 pub(crate) mod discovery_groups;

@@ -7,11 +7,12 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-const RELOADABLE: [&str; 6] = [
+const RELOADABLE: [&str; 7] = [
     "address-settings",
     "addresses",
     "bridges",
     "broker-connections",
+    "connection-routers",
     "diverts",
     "security-settings",
 ];
@@ -44,6 +45,7 @@ impl Settings {
         let mut settings = self.clone();
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);
+        (settings.connection_routers).clone_from(&anew.connection_routers);
         (settings.forwarding.bridges).clone_from(&anew.forwarding.bridges);
         settings.sites.clone_from(&anew.sites);
         settings.address_settings.clone_from(&anew.address_settings);

@@ -137,7 +137,13 @@ impl Export<'_> {
         let identifier = self.places.item(word).map(|item| item.key);
         let is_list = self.places.item_of(of).is_some();
         for child in parent.all(word.name) {
-            if names.is_flattened(of, word.name) {
+            if inner == "connectionRouterPolicyType" {
+                self.line(&key, value_of(child, "name"));
+                self.element(&format!("{key}."), child, inner);
+            } else if inner == "connectionRouterCacheType" && child.children.is_empty() {
+                // The element alone turns the cache on.
+                self.line(&format!("{key}.persisted"), "false");
+            } else if names.is_flattened(of, word.name) {
                 self.flattened(prefix, child, of);
             } else if let Some(id) = identifier.and_then(|key| child.attribute(key)) {
                 let list = if is_list {

@@ -15,6 +15,9 @@ use super::{addresses, permissions, policies, sites};
 /// The attributes that identify an item of a list.
 const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
 
+/// Texts that may contain commas. The schema lets a connection router repeat them, but they are no lists.
+const SINGLE: [&str; 4] = ["key-filter", "local-target-filter", "username", "password"];
+
 /// A property, with the part of its key that is not resolved yet.
 #[derive(Clone, Copy)]
 pub(super) struct Setting<'a> {
@@ -178,6 +181,15 @@ impl Places<'_> {
             (ROOT, "queueConfigs" | "queueConfigurations") => {
                 return addresses::free_queue(self, element, inner);
             }
+            ("connectionRouterType", "policyConfiguration") => {
+                let policy = element.make("policy", setting.position);
+                if !inner.rest.is_empty() {
+                    return self.put(policy, "connectionRouterPolicyType", inner);
+                }
+                inner.end()?;
+                policy.set_attribute("name", inner.value, inner.position);
+                return Ok(());
+            }
             _ => {}
         }
         if let Some(outcome) = sites::put(self, element, (of, name), inner) {
@@ -265,7 +277,7 @@ impl Places<'_> {
             if setting.value.is_empty() && word.value.refuse("").is_some() {
                 // As the Java broker writes what is not there.
                 element.children.retain(|child| child.name != word.name);
-            } else if word.many {
+            } else if word.many && !SINGLE.contains(&word.name) {
                 element.children.retain(|child| child.name != word.name);
                 let all = setting.list();
                 all.for_each(|text| element.add(word.name, position).set_text(text, position));

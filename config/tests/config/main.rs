@@ -3,6 +3,7 @@
 
 mod broker_connections;
 mod broker_properties;
+mod connection_routers;
 mod damaged_small_files;
 mod differential;
 mod diverts;

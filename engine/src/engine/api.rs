@@ -11,6 +11,7 @@ use hind_model::xa::XaError;
 
 use super::Engine;
 use crate::address::divert::Diverts;
+use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
 use crate::merge::target::{MergeTarget, begin_merging, body_to_merge};
@@ -118,6 +119,12 @@ impl Engine {
     /// Records the state of the host, for management.
     pub fn set_host_state(&mut self, state: HostState) {
         self.management.set_host_state(state);
+    }
+
+    /// Takes a report of the host's connection routers.
+    #[doc(hidden)]
+    pub fn router_reported(&mut self, report: RouterReport, turn: &mut Turn<'_>) {
+        self.management.router_reported(&mut self.cx, report, turn);
     }
 
     /// Takes the host's answer to a [`NodeRequest::Host`].

@@ -9,7 +9,7 @@ use super::handler::{Handler, Signatures, find, no_operation, operation, overloa
 use super::operation::{Attribute, Type};
 use super::{
     acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
-    divert, queue,
+    connection_router, divert, queue,
 };
 
 fn signatures<T>(tables: &[&[Handler<T>]]) -> Vec<Signatures> {
@@ -43,6 +43,10 @@ fn handlers(kind: Kind) -> (Vec<Signatures>, Vec<&'static str>) {
         Kind::ClusterConnection => (
             signatures(cluster_connection::OPERATIONS),
             getters(cluster_connection::ATTRIBUTES),
+        ),
+        Kind::ConnectionRouter => (
+            signatures(connection_router::OPERATIONS),
+            getters(connection_router::ATTRIBUTES),
         ),
         Kind::BroadcastGroup => (
             signatures(broadcast_group::OPERATIONS),
@@ -93,6 +97,7 @@ fn declarations_and_handlers_agree() {
         Kind::ClusterConnection,
         Kind::BroadcastGroup,
         Kind::BrokerConnection,
+        Kind::ConnectionRouter,
     ];
     assert_eq!(kinds.len(), classes().len());
     for kind in kinds {

@@ -13,6 +13,7 @@ use hind_model::json::Json;
 use hind_model::ordered::OrderedMap;
 
 use super::Management;
+use super::connection_router::RouterRequest;
 use super::facts::NodeRequest;
 use super::operation::{Call, Outcome};
 use super::pending_reply::Content;
@@ -41,6 +42,9 @@ pub enum HostRequest {
     Broadcast(Arc<str>, bool),
     /// Open or close the web server's ports.
     WebServer(WebRequest),
+    /// Ask the connection router of this name.
+    #[doc(hidden)]
+    ConnectionRouter(Arc<str>, RouterRequest),
 }
 
 /// An operation on the web server.

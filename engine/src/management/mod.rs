@@ -19,6 +19,8 @@ mod broker;
 mod broker_connection;
 mod bulk_operation;
 mod cluster_connection;
+#[doc(hidden)]
+pub mod connection_router;
 pub(crate) mod details;
 mod divert;
 mod explain;
@@ -101,6 +103,8 @@ pub(crate) struct Management {
     stopped_acceptors: OrderedSet<Arc<str>>,
     /// Broadcast groups that an operator has stopped.
     stopped_broadcasts: OrderedSet<Arc<str>>,
+    /// The connection routers, as the host has reported them.
+    connection_routers: Vec<connection_router::RouterFacts>,
     /// The state of each lock coordinator.
     locks: OrderedMap<Arc<str>, LockState>,
     /// The epoch of a replicated pair.

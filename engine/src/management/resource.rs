@@ -12,7 +12,7 @@ use super::query::is_view;
 use super::request::{Ask, Request};
 use super::{
     acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
-    divert, metrics, queue,
+    connection_router, divert, metrics, queue,
 };
 use crate::address::registry::Address;
 use crate::bridge::BridgeId;
@@ -35,6 +35,8 @@ pub(super) enum Resource {
     /// By its index among the broadcast groups.
     BroadcastGroup(usize),
     BrokerConnection(BridgeId),
+    /// By its index among the connection routers.
+    ConnectionRouter(usize),
 }
 
 impl Resource {
@@ -70,6 +72,10 @@ impl Resource {
             "brokerconnection" => {
                 let mut all = call.bridges.sites();
                 Self::BrokerConnection(all.find(|(_, it, _)| *it.name == *name)?.0)
+            }
+            "connectionrouter" => {
+                let mut all = call.management.connection_routers.iter();
+                Self::ConnectionRouter(all.position(|it| *it.name == *name)?)
             }
             _ => return None,
         })
@@ -143,6 +149,12 @@ impl Call<'_, '_> {
                 at,
                 call,
             ),
+            Resource::ConnectionRouter(at) => self.run(
+                Kind::ConnectionRouter,
+                connection_router::OPERATIONS,
+                at,
+                call,
+            ),
             Resource::BroadcastGroup(at) => {
                 self.run(Kind::BroadcastGroup, broadcast_group::OPERATIONS, at, call)
             }
@@ -208,6 +220,10 @@ impl Call<'_, '_> {
                 let connection = self.router.cx.settings.cluster.connections.get(place)?;
                 self.value(cluster_connection::ATTRIBUTES, connection, asked)
                     .or_else(|| self.value(metrics::CLUSTER_CONNECTION, connection, asked))
+            }
+            Resource::ConnectionRouter(place) => {
+                let facts = self.management.connection_routers.get(place)?;
+                self.value(connection_router::ATTRIBUTES, facts, asked)
             }
             Resource::BroadcastGroup(place) => {
                 let groups = &self.router.cx.settings.cluster.broadcast_groups;

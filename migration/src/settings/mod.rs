@@ -201,7 +201,7 @@ impl Settings {
         }
         for (map, count) in self.maps {
             summary.warnings.push(format!(
-                "The {count} cached targets of the connection router {map:?} are not imported: Hind has no connection routers."
+                "The {count} cached targets of the connection router {map:?} are not imported. Its policy selects their targets anew."
             ));
         }
         let mut conversion = Conversion::new(options, next_id, sink, summary);

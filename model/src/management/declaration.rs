@@ -88,6 +88,7 @@ impl Class {
             Kind::ClusterConnection => "ClusterConnection",
             Kind::BroadcastGroup => "BroadcastGroup",
             Kind::BrokerConnection => "BrokerConnection",
+            Kind::ConnectionRouter => "ConnectionRouter",
         };
         let class = classes().iter().find(|class| class.kind == kind);
         class.expect("members.txt has a section for each kind")

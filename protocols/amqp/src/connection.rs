@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use hind_model::event::{Answer, Event, Refusal};
+use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
 use hind_model::security::exchange::Exchange;
 use hind_model::security::user::Identity;
@@ -52,6 +53,7 @@ pub struct Connection {
     pub(crate) topology: Option<Arc<Topology>>,
     /// The other brokers of the node, until the open frame has named them.
     pub(crate) other_brokers: Option<Arc<[Arc<str>]>>,
+    pub(crate) routing: Routing,
     pub(crate) idle: Option<IdleTimeout>,
     /// Whether the broker has sent its open frame.
     pub(crate) has_opened: bool,
@@ -72,7 +74,7 @@ pub(crate) enum State {
     AwaitingSecondHeader(Option<Identity>),
     /// The open frame.
     AwaitingOpen(Option<Identity>),
-    /// The engine's confirmation that the container id is available.
+    /// The verdict of a connection router, if any, and the engine's confirmation that the container id is available.
     AwaitingContainer(Box<Channels>),
     /// Frames and events.
     Open(Box<Channels>),
@@ -96,6 +98,7 @@ impl Connection {
             state: State::AwaitingHeader,
             topology: None,
             other_brokers: None,
+            routing: Routing::Off,
             idle: None,
             has_opened: false,
             unread: 0,
@@ -536,6 +539,10 @@ impl protocol::Connection for Connection {
                 out,
             );
         }
+    }
+
+    fn routable(&mut self) -> Option<&mut dyn Routable> {
+        Some(self)
     }
 
     fn paused(&self) -> bool {

@@ -208,21 +208,9 @@ impl Connection {
             }
             return Ok(());
         };
-        let session = SessionCommand::Open {
-            identity: identity.clone(),
-            client_id: Some(Arc::clone(&remote_open.container_id)),
-        };
-        out.commands
-            .push(Command::Session(CONNECTION_SESSION, session));
-        let metadata = Metadata {
-            key: CONTAINER.into(),
-            value: Arc::clone(&remote_open.container_id),
-            unique: remote_open.is_sole,
-            ticket: Some(Request::Container.ticket()),
-        };
-        let metadata = SessionCommand::Metadata(Box::new(metadata));
-        out.commands
-            .push(Command::Session(CONNECTION_SESSION, metadata));
+        if let Some(identity) = self.routing.admit(identity.clone()) {
+            open_session(identity, &remote_open, out);
+        }
         let options = Arc::clone(&self.options);
         let node_id = Arc::clone(&self.node_id);
         let mut channels = Channels::new(
@@ -288,4 +276,23 @@ impl Connection {
         };
         self.close(now, error, refusal.to_string(), out);
     }
+}
+
+/// Opens the connection's own session in the engine, and has its container id checked.
+pub(crate) fn open_session(identity: Identity, remote_open: &RemoteOpen, out: &mut Outbound) {
+    let session = SessionCommand::Open {
+        identity,
+        client_id: Some(Arc::clone(&remote_open.container_id)),
+    };
+    out.commands
+        .push(Command::Session(CONNECTION_SESSION, session));
+    let metadata = Metadata {
+        key: CONTAINER.into(),
+        value: Arc::clone(&remote_open.container_id),
+        unique: remote_open.is_sole,
+        ticket: Some(Request::Container.ticket()),
+    };
+    let metadata = SessionCommand::Metadata(Box::new(metadata));
+    out.commands
+        .push(Command::Session(CONNECTION_SESSION, metadata));
 }

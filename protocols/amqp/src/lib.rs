@@ -37,6 +37,7 @@ pub mod outgoing;
 mod partial;
 mod payload;
 mod refusal;
+mod routing;
 mod session;
 mod site;
 mod subscription;

@@ -118,7 +118,7 @@ pub(crate) fn member(
 }
 
 /// The whole topology of a standalone broker. It names no connector, so the client uses the one that it connected with.
-pub(crate) fn standalone(node_id: &Arc<str>, now: Now, version: Version) -> Packet {
+pub(crate) fn standalone(node_id: &Arc<str>, now: Now, last: bool, version: Version) -> Packet {
     let node = Node {
         node_id: Arc::clone(node_id),
         event: i64::try_from(now.wall).unwrap_or(i64::MAX),
@@ -127,7 +127,7 @@ pub(crate) fn standalone(node_id: &Arc<str>, now: Now, version: Version) -> Pack
     in_form(
         &node,
         None,
-        true,
+        last,
         &[],
         version,
         version.topology_form(false),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
+use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::{ScaleDownGroups, Topology};
@@ -66,14 +67,15 @@ pub struct Connection {
     /// The request for a session whose login is in progress.
     pub(crate) login: Option<Box<CreateSession>>,
     /// The next frame requests another session and waits for that login.
-    awaits_login: bool,
+    pub(crate) awaits_login: bool,
+    pub(crate) routing: Routing,
     /// The progress of a request to reattach a session.
     pub(crate) reattach_state: ReattachState,
     blocked: Blocked,
     pub(crate) closing: Closing,
     /// The node that has taken over this one's messages.
     scaled_down_to: Option<Arc<str>>,
-    is_closed: bool,
+    pub(crate) is_closed: bool,
     /// The length of the input after the last read. Longer input means that the client has sent something.
     unread: usize,
     /// The time of the last read.
@@ -99,6 +101,7 @@ impl Connection {
             requests: Requests::default(),
             login: None,
             awaits_login: false,
+            routing: Routing::Off,
             reattach_state: ReattachState::None,
             blocked: Blocked::default(),
             closing: Closing::new(now.monotonic),
@@ -270,7 +273,7 @@ impl Connection {
 
     fn handle_event(&mut self, event: Event, out: &mut Outbound) {
         match event {
-            Event::LoggedIn(_, identity) => self.logged_in(identity, out),
+            Event::LoggedIn(_, identity) => self.route_or_open(identity, out),
             Event::Done(ticket) => self.handle_reply(ticket, Outcome::Done, out),
             Event::Answer(ticket, answer) => {
                 self.handle_reply(ticket, Outcome::Answer(*answer), out);
@@ -453,6 +456,10 @@ impl protocol::Connection for Connection {
                 out,
             );
         }
+    }
+
+    fn routable(&mut self) -> Option<&mut dyn Routable> {
+        Some(self)
     }
 
     fn paused(&self) -> bool {

@@ -49,6 +49,7 @@ pub mod relay;
 mod requests;
 mod resource;
 mod response;
+mod routing;
 mod session;
 mod topology;
 mod transaction;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::protocol::Outbound;
+use hind_model::protocol::routing::Routing;
 use hind_model::time::Now;
 use hind_model::topology::{Member, Topology};
 
@@ -38,12 +39,22 @@ impl Subscription {
 
 impl Connection {
     /// Sends the initial topology, with this node first. The client waits for the packet that is marked as the last.
+    ///
+    /// Artemis's client notes the broker's version only after a packet has ended that wait, and without the version it requests a
+    /// session without its client id. So a client that will be routed is sent the first packet twice.
     pub(crate) fn send_topology(&self, now: Now, out: &mut Outbound) {
+        let is_routed = !matches!(self.routing, Routing::Off);
         let Some(topology) = &self.topology else {
-            let standalone = cluster::standalone(&self.node_id, now, self.version);
-            return send_control(&standalone, self.version, out);
+            let standalone = |last| cluster::standalone(&self.node_id, now, last, self.version);
+            if is_routed {
+                send_control(&standalone(false), self.version, out);
+            }
+            return send_control(&standalone(true), self.version, out);
         };
         let others = self.subscription.shown(&topology.members);
+        if is_routed {
+            self.send_node(&cluster::own_node(topology), false, out);
+        }
         self.send_node(&cluster::own_node(topology), others.is_empty(), out);
         for (number, other) in (1..).zip(&others) {
             self.send_node(other, number == others.len(), out);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes, BytesMut};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
+use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
@@ -45,6 +46,7 @@ pub struct Connection {
     pub(crate) keep_alive: Option<KeepAlive>,
     /// Which broker of the node is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
+    pub(crate) routing: Routing,
     /// The broker blocks producers.
     blocked: bool,
     /// Reading has paused at a PUBLISH until producers are unblocked.
@@ -73,7 +75,7 @@ pub(crate) enum State {
     AwaitingConnect,
     /// The client's next AUTH packet.
     AwaitingAuth(Box<ConnectRequest>),
-    /// The result of the login.
+    /// The result of the login, and the verdict of a connection router if there is one.
     AwaitingLogin(Box<ConnectRequest>),
     /// The engine's reply that it has attached the client's session.
     AwaitingSession(Box<ConnectRequest>),
@@ -93,6 +95,7 @@ impl Connection {
             state: State::AwaitingConnect,
             keep_alive: None,
             topology: None,
+            routing: Routing::Off,
             blocked: false,
             stalled: false,
             download: None,
@@ -250,7 +253,11 @@ impl Connection {
 
     pub(crate) fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
-            Event::LoggedIn(_, identity) => self.logged_in(identity, out),
+            Event::LoggedIn(_, identity) => {
+                if let Some(identity) = self.routing.admit(identity) {
+                    self.logged_in(identity, out);
+                }
+            }
             Event::Attached(_, attached) => self.attached(now, &attached, out),
             Event::Done(ticket) => {
                 if let State::Connected(session) = &mut self.state {
@@ -425,6 +432,10 @@ impl protocol::Connection for Connection {
                 "keep-alive timeout: no packet received for 1.5 times the keep-alive interval";
             self.fail(&Fault::refused(Reason::KeepAliveTimeout, what), out);
         }
+    }
+
+    fn routable(&mut self) -> Option<&mut dyn Routable> {
+        Some(self)
     }
 
     fn paused(&self) -> bool {

@@ -36,6 +36,7 @@ mod options;
 mod publish;
 mod refusal;
 mod replies;
+mod routing;
 mod session;
 mod shared_subscription;
 mod subscribe;

@@ -2,6 +2,7 @@
 //! The state machine of one OpenWire connection: dispatches commands and engine events by state.
 
 mod downloading;
+mod routing;
 mod uploading;
 
 use std::mem;
@@ -11,6 +12,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::Ticket;
+use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
@@ -57,6 +59,7 @@ pub struct Connection {
     state: State,
     inactivity: Option<InactivityMonitor>,
     failover: Failover,
+    routing: Routing,
     /// Why the broker blocks producers, if it does.
     block: Option<Block>,
     upload: Option<Box<Upload>>,
@@ -75,7 +78,7 @@ enum State {
     AwaitingWireFormat,
     /// A `ConnectionInfo`: the first, or the next after a pooled connection has removed its predecessor.
     AwaitingConnectionInfo,
-    /// The result of the login.
+    /// The result of the login, and the verdict of a connection router if there is one.
     AwaitingLogin(Box<ConnectionInfo>),
     /// The engine's verdict on the client id.
     AwaitingClientId(Box<Client>),
@@ -101,6 +104,7 @@ impl Connection {
             state: State::AwaitingWireFormat,
             inactivity: None,
             failover: Failover::default(),
+            routing: Routing::Off,
             block: None,
             upload: None,
             download: None,
@@ -366,7 +370,11 @@ impl Connection {
             }
             (Event::Done(ticket), _) => self.reply(now, ticket, Ok(None), out),
             (Event::Answer(ticket, answer), _) => self.reply(now, ticket, Ok(Some(*answer)), out),
-            (Event::LoggedIn(_, identity), _) => self.logged_in(now, Ok(identity), out),
+            (Event::LoggedIn(_, identity), _) => {
+                if let Some(identity) = self.routing.admit(identity) {
+                    self.logged_in(now, Ok(identity), out);
+                }
+            }
             // Pending commands stay unanswered, so that a `failover:` client repeats them at the next broker.
             (
                 Event::Stopping | Event::Refused(_, Refusal::Stopping | Refusal::StorageFailure),
@@ -555,6 +563,10 @@ impl protocol::Connection for Connection {
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
         self.buffering_output(out, |this, out| this.handle_deadline(now, out));
+    }
+
+    fn routable(&mut self) -> Option<&mut dyn Routable> {
+        Some(self)
     }
 
     fn paused(&self) -> bool {

@@ -225,5 +225,8 @@ fn operation(operation: &Operation, options: &Options) -> Json {
     if options.open_types && operation.result.0 == "CompositeData[]" {
         members.push(("openRet", open_type::browsed_messages()));
     }
+    if options.open_types && operation.name == "getTarget" {
+        members.push(("openRet", open_type::router_target()));
+    }
     Json::object(members)
 }

@@ -48,6 +48,28 @@ pub(super) fn browsed_messages() -> Json {
     array(&format!("[L{COMPOSITE};"), message, false)
 }
 
+/// The result of a connection router's `getTarget`.
+pub(super) fn router_target() -> Json {
+    let connector = Json::object([
+        ("factoryClassName", simple("String")),
+        ("name", simple("String")),
+        ("params", table("String")),
+    ]);
+    let connector = composite(
+        "org.apache.activemq.artemis.api.core.TransportConfiguration",
+        connector,
+    );
+    let target = Json::object([
+        ("connector", connector),
+        ("local", simple("Boolean")),
+        ("nodeID", simple("String")),
+    ]);
+    composite(
+        "org.apache.activemq.artemis.core.server.routing.targets.Target",
+        target,
+    )
+}
+
 fn simple(class: &str) -> Json {
     format!("java.lang.{class}").into()
 }

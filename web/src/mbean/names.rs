@@ -8,7 +8,7 @@ use hind_model::management::{Kind, Resource};
 use super::object_name::{ObjectName, has_wildcard, quote, unquote};
 
 /// Every kind of resource.
-pub(crate) const KINDS: [Kind; 9] = [
+pub(crate) const KINDS: [Kind; 10] = [
     Kind::Broker,
     Kind::Acceptor,
     Kind::Address,
@@ -18,6 +18,7 @@ pub(crate) const KINDS: [Kind; 9] = [
     Kind::ClusterConnection,
     Kind::BroadcastGroup,
     Kind::BrokerConnection,
+    Kind::ConnectionRouter,
 ];
 
 /// The attributes whose values are part of an MBean's name. Reading them all, in this order, needs no role, because every
@@ -32,7 +33,8 @@ pub(crate) fn naming_attributes(kind: Kind) -> &'static [&'static str] {
         | Kind::Bridge
         | Kind::ClusterConnection
         | Kind::BroadcastGroup
-        | Kind::BrokerConnection => &[],
+        | Kind::BrokerConnection
+        | Kind::ConnectionRouter => &[],
     }
 }
 
@@ -78,6 +80,7 @@ impl Names {
             Kind::ClusterConnection => keys.extend(component("cluster-connections")),
             Kind::BroadcastGroup => keys.extend(component("broadcast-groups")),
             Kind::BrokerConnection => keys.extend(component("broker-connections")),
+            Kind::ConnectionRouter => keys.extend(component("connection-routers")),
             Kind::Address => keys.extend(under(name)),
             Kind::Queue => keys.extend(under(value(0)).into_iter().chain([
                 ("subcomponent", "queues".into()),
@@ -107,7 +110,8 @@ impl Names {
             | Kind::Bridge
             | Kind::ClusterConnection
             | Kind::BroadcastGroup
-            | Kind::BrokerConnection => "name",
+            | Kind::BrokerConnection
+            | Kind::ConnectionRouter => "name",
             Kind::Address => "address",
             Kind::Queue => "queue",
             Kind::Divert => "divert",

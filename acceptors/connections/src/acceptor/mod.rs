@@ -41,6 +41,7 @@ use tokio_util::task::TaskTracker;
 
 use crate::acceptor::options::{AcceptorOptions, Opening};
 use crate::acceptor::registry::Closing;
+use crate::connection::routing::Source;
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedContext};
 use crate::login::LoginChecker;
@@ -356,6 +357,13 @@ impl Acceptor {
         for event in self.context.turn.topology_events() {
             // A machine writes nothing before its first input.
             machine.event(self.context.clock.now(), event, &mut Outbound::default());
+        }
+        if let Some((router, routing)) = self.options.router().zip(self.context.routing.get()) {
+            let source = Source {
+                address: origin.peer,
+                sni_host: wire.socket().and_then(Socket::sni_host).map(str::to_owned),
+            };
+            machine = (routing.0)(router, source, machine);
         }
         let facts = ConnectionFacts {
             protocol: protocol.word(),

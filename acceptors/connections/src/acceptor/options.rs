@@ -92,6 +92,13 @@ impl AcceptorOptions {
         self.login.iter_mut().chain(&mut self.scram)
     }
 
+    /// The name of its connection router.
+    #[doc(hidden)]
+    pub fn router(&self) -> Option<&str> {
+        let name = self.params.get("router");
+        name.map(String::as_str).filter(|name| !name.is_empty())
+    }
+
     /// What the acceptor does while its broker is passive.
     #[doc(hidden)]
     pub fn while_passive(&self) -> WhilePassive {

@@ -10,6 +10,7 @@ use hind_system::clock::Clock;
 use tokio::sync::watch;
 
 use crate::connection::reattach::Names;
+use crate::connection::routing::Routing;
 use crate::login::LoginChecker;
 use crate::peer::Peers;
 use crate::runtime::backlog::Backlog;
@@ -29,6 +30,9 @@ pub struct SharedContext {
     /// The vote server, if this broker votes on other pairs.
     #[doc(hidden)]
     pub vote_server: OnceLock<Arc<VoteServer>>,
+    /// Connects the clients of an acceptor to its connection router.
+    #[doc(hidden)]
+    pub routing: OnceLock<Routing>,
     /// Whether clients are served here.
     pub serves: watch::Sender<bool>,
     /// Whether sockets may be read.

@@ -16,6 +16,8 @@ pub mod permits;
 mod protocols;
 mod read_order;
 pub mod reattach;
+#[doc(hidden)]
+pub mod routing;
 pub mod websocket;
 pub mod wire;
 
@@ -384,6 +386,8 @@ impl Connection {
         let due = |deadline: Instant| deadline <= now.monotonic;
         if self.machine.deadline().is_some_and(due) {
             self.drive(|machine, out| machine.expire(now, out))?;
+            // A client that has waited for a connection router may have input left.
+            self.feed(now)?;
         }
         Ok(true)
     }

@@ -94,7 +94,8 @@ impl Dialer {
 
     /// Connects to a broker of the cluster. Unless its connector is configured, it is taken to have TLS if this broker's own
     /// connector or `parameters` have.
-    pub(crate) async fn connect_member(
+    #[doc(hidden)]
+    pub async fn connect_member(
         &self,
         address: &str,
         parameters: &Parameters,
@@ -106,11 +107,8 @@ impl Dialer {
     }
 
     /// Connects with TLS exactly if `parameters` enable it.
-    pub(crate) async fn connect_with(
-        &self,
-        address: &str,
-        parameters: &Parameters,
-    ) -> io::Result<Socket> {
+    #[doc(hidden)]
+    pub async fn connect_with(&self, address: &str, parameters: &Parameters) -> io::Result<Socket> {
         let client = match has_tls(parameters) {
             true => Some(self.client(address, parameters).await?),
             false => None,

@@ -9,6 +9,7 @@ use hind_ha::cluster::{DiscoveryGroup, DnsGroup};
 use hind_ha::input::Input;
 use hind_ha::members::Search;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -20,6 +21,9 @@ use crate::peer::discovery;
 const ADDRESSES_MAX: usize = 1_000;
 /// The shortest interval at which a group is looked at.
 const PERIOD_MIN: Duration = Duration::from_millis(100);
+
+/// The addresses (`host:port`) that a group has now.
+pub type Addresses = watch::Sender<Vec<Arc<str>>>;
 
 /// The discovery groups that are being watched.
 #[derive(Debug, Default)]
@@ -42,6 +46,15 @@ impl Searches {
     }
 }
 
+/// Keeps `addresses` equal to those of a group, in the order of their discovery, and tells the node nothing. Never ends.
+pub async fn follow(search: Search, context: &Arc<SharedContext>, addresses: Addresses) {
+    let found = Found {
+        follower: Some(addresses),
+        ..Found::new(&search, context)
+    };
+    run(search, Arc::new(found)).await;
+}
+
 async fn run(search: Search, found: Arc<Found>) {
     let ended = &found.ended;
     match &search {
@@ -50,11 +63,12 @@ async fn run(search: Search, found: Arc<Found>) {
     };
 }
 
-/// The addresses of one group. Each change is reported to the node.
+/// The addresses of one group. Each change is reported to the follower, or else to the node.
 #[derive(Debug)]
 struct Found {
     group: Arc<str>,
     finds_peer: bool,
+    follower: Option<Addresses>,
     context: Arc<SharedContext>,
     last_seen: Mutex<BTreeMap<Arc<str>, Instant>>,
     ended: CancellationToken,
@@ -69,6 +83,7 @@ impl Found {
         Self {
             group: name.as_str().into(),
             finds_peer,
+            follower: None,
             context: Arc::clone(context),
             last_seen: Mutex::default(),
             ended: CancellationToken::new(),
@@ -96,6 +111,12 @@ impl Found {
     }
 
     fn report(&self, address: Arc<str>, is_there: bool) {
+        if let Some(follower) = &self.follower {
+            return follower.send_modify(|all| match is_there {
+                true => all.push(address),
+                false => all.retain(|it| *it != address),
+            });
+        }
         if self.finds_peer {
             self.context.peers.resolved(&address, is_there);
         }

@@ -30,21 +30,38 @@ pub fn broadcast_name() -> String {
     format!("{:032x}", entropy::node_seed().unwrap_or_default())
 }
 
-/// The names of the broadcast groups that an operator has stopped.
+/// Which broadcast groups announce this broker, and under which node id.
 #[derive(Debug, Default)]
 #[doc(hidden)]
-pub struct Broadcasts(watch::Sender<BTreeSet<Arc<str>>>);
+pub struct Broadcasts(watch::Sender<Announcing>);
+
+#[derive(Debug, Default)]
+struct Announcing {
+    /// The groups that an operator has stopped.
+    stopped: BTreeSet<Arc<str>>,
+    /// Known once the broker serves. Until then the name of the run stands for it.
+    node_id: Option<Arc<str>>,
+    /// Nothing is announced without the node id.
+    awaits_node_id: bool,
+}
 
 impl Broadcasts {
     /// Runs [`announce`] in a task, whenever the group is not stopped.
-    pub(super) fn spawn(&self, group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
-        let stopped = self.0.clone();
+    #[doc(hidden)]
+    pub fn spawn(&self, group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
+        let state = self.0.clone();
         tokio::spawn(async move {
-            let (mut changes, name) = (stopped.subscribe(), group.name.as_str());
-            while changes.wait_for(|it| !it.contains(name)).await.is_ok() {
+            let mut changes = state.subscribe();
+            loop {
+                let (is_on, node_id) = {
+                    let state = changes.borrow_and_update();
+                    let is_held = state.awaits_node_id && state.node_id.is_none();
+                    let is_on = !is_held && !state.stopped.contains(group.name.as_str());
+                    (is_on, state.node_id.as_deref().unwrap_or(&me).to_owned())
+                };
                 tokio::select! {
-                    () = announce(group.clone(), me.clone(), Arc::clone(&newcomer)) => {}
-                    _ = changes.wait_for(|it| it.contains(name)) => {}
+                    () = announce_node(&group, node_id, me.clone(), &newcomer), if is_on => {}
+                    _ = changes.changed() => {}
                 }
             }
         });
@@ -53,27 +70,43 @@ impl Broadcasts {
     /// Starts or stops a group.
     #[doc(hidden)]
     pub fn switch(&self, name: Arc<str>, is_started: bool) {
-        self.0.send_if_modified(|stopped| match is_started {
-            true => stopped.remove(&name),
-            false => stopped.insert(name),
+        self.0.send_if_modified(|state| match is_started {
+            true => state.stopped.remove(&name),
+            false => state.stopped.insert(name),
         });
+    }
+
+    /// Holds the announcements back until [`Broadcasts::set_node_id`]. That suits a broker which no peer has to find.
+    #[doc(hidden)]
+    pub fn await_node_id(&self) {
+        self.0.send_modify(|state| state.awaits_node_id = true);
+    }
+
+    /// Announces this node id from now on. The connection routers of Artemis hash and cache the id that they hear.
+    #[doc(hidden)]
+    pub fn set_node_id(&self, node_id: Arc<str>) {
+        self.0.send_modify(|state| state.node_id = Some(node_id));
     }
 }
 
 /// Announces this broker periodically, and at once when `newcomer` is notified. `me` is unique to this run.
 pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
+    announce_node(&group, me.clone(), me, &newcomer).await;
+}
+
+async fn announce_node(group: &BroadcastGroup, node_id: String, me: String, newcomer: &Notify) {
     let connectors = group.connectors.iter().map(|connector| {
         TransportConfiguration::tcp(&connector.name, &connector.host, connector.port)
     });
     let announcement = Announcement {
-        node_id: me.clone(),
+        node_id,
         run: me,
         connectors: connectors.collect(),
     };
     let datagram = announcement.encode();
     let mut is_logged = false;
     loop {
-        if let Err(error) = broadcast(&group, &datagram, &newcomer).await
+        if let Err(error) = broadcast(group, &datagram, newcomer).await
             && !std::mem::replace(&mut is_logged, true)
         {
             peers::BROADCAST_FAILED.log(format!(
@@ -128,11 +161,11 @@ async fn receive(
         let datagram = Bytes::copy_from_slice(&buffer[..length]);
         // Other datagrams in the group are ignored.
         if let Ok(announcement) = Announcement::decode(&datagram)
-            && announcement.node_id != me
+            && announcement.run != me
         {
             let connectors = announcement.connectors.iter();
             let addresses = connectors.filter_map(connector_address);
-            addresses.for_each(|address| found(&announcement.node_id, address));
+            addresses.for_each(|address| found(&announcement.run, address));
         }
     }
 }

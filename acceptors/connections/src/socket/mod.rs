@@ -94,6 +94,15 @@ impl Socket {
         Certificate::read(self.chain()?.first()?)
     }
 
+    /// The host name that a client has asked for in its TLS handshake.
+    pub(crate) fn sni_host(&self) -> Option<&str> {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => None,
+            Self::Accepted(socket) => socket.tunnel()?.socket().sni_host(),
+            Self::AcceptedTls(socket) => socket.get_ref().1.server_name(),
+        }
+    }
+
     /// The certificates that the peer has presented, its own first.
     pub(crate) fn chain(&self) -> Option<&[CertificateDer<'static>]> {
         match self {

@@ -12,6 +12,7 @@
 //! | `HIND20xx` | acceptors and connectors |
 //! | `HIND21xx` | logins and TLS |
 //! | `HIND22xx` | web server |
+//! | `HIND23xx` | connection routers |
 //! | `HIND30xx` | messages and transactions |
 //! | `HIND31xx` | paging and limits |
 //! | `HIND40xx` | journal |
@@ -61,6 +62,8 @@ pub(crate) mod bridges;
 pub mod colocation;
 pub mod configuration;
 #[doc(hidden)]
+pub mod connection_routers;
+#[doc(hidden)]
 pub mod disks;
 pub mod import;
 pub(crate) mod integrity;
@@ -96,6 +99,7 @@ pub const SUBJECTS: &[Subject] = &[
     acceptors::SUBJECT,
     security::SUBJECT,
     web::SUBJECT,
+    connection_routers::SUBJECT,
     messages::SUBJECT,
     limits::SUBJECT,
     journal::SUBJECT,

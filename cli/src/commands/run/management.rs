@@ -5,6 +5,7 @@ use super::reload::{BrokerFiles, locked};
 use crate::commands::user;
 use crate::failure::Failure;
 use hind_acceptors::options::{HostAnswer, InstanceFiles, News, UserRequest};
+use hind_config::broker::connection_routers::ConnectionRouter;
 use hind_config::security::login_config::Realm;
 use hind_instance::configuration::{self, Remark};
 use hind_instance::user_files::UserFilesOnDisk;
@@ -56,6 +57,10 @@ impl InstanceFiles for ManagedFiles {
 
     fn properties_status(&self) -> Vec<(String, Json)> {
         locked(&self.broker.status).clone()
+    }
+
+    fn connection_routers(&self) -> Option<Vec<ConnectionRouter>> {
+        Some(self.broker.live.connection_routers())
     }
 }
 

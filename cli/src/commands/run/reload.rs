@@ -12,6 +12,7 @@ use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::{AcceptorOptions, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
+use hind_config::broker::connection_routers::ConnectionRouter;
 use hind_config::{Loaded, Settings};
 use hind_instance::broker_properties;
 use hind_instance::configuration::{self, Files, Remark};
@@ -37,6 +38,10 @@ impl LiveConfiguration {
 
     pub fn settings(&self) -> Settings {
         locked(&self.settings).clone()
+    }
+
+    pub fn connection_routers(&self) -> Vec<ConnectionRouter> {
+        locked(&self.settings).connection_routers.clone()
     }
 
     pub fn acceptors(&self) -> Vec<AcceptorOptions> {

@@ -247,6 +247,7 @@ fn message_name(resource: &api::Resource) -> String {
         Kind::ClusterConnection => "clusterconnection",
         Kind::BroadcastGroup => "broadcastgroup",
         Kind::BrokerConnection => "brokerconnection",
+        Kind::ConnectionRouter => "connectionrouter",
     };
     format!("{kind}.{}", resource.name)
 }

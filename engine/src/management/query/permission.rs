@@ -105,6 +105,7 @@ fn component(kind: Kind) -> &'static str {
         Kind::ClusterConnection => "cluster-connections",
         Kind::BroadcastGroup => "broadcast-groups",
         Kind::BrokerConnection => "broker-connections",
+        Kind::ConnectionRouter => "connection-routers",
         Kind::Divert => "divert",
     }
 }

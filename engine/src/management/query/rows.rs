@@ -16,7 +16,7 @@ use crate::management::operation::{Attribute, Call, Lookup, attribute};
 use crate::management::resource::Resource;
 use crate::management::{
     acceptor, address, bridge, broadcast_group, broker, broker_connection, cluster_connection,
-    divert, metrics, queue,
+    connection_router, divert, metrics, queue,
 };
 use crate::queue::Queue;
 
@@ -139,6 +139,8 @@ impl Call<'_, '_> {
                 .map(|it| (it.getter, Source::Other))?,
             Kind::BroadcastGroup => attribute(broadcast_group::ATTRIBUTES, asked)
                 .map(|it| (it.getter, Source::Other))?,
+            Kind::ConnectionRouter => attribute(connection_router::ATTRIBUTES, asked)
+                .map(|it| (it.getter, Source::Other))?,
             Kind::BrokerConnection => attribute(broker_connection::ATTRIBUTES, asked)
                 .map(|it| (it.getter, Source::Other))?,
             Kind::Broker => match attribute(broker::ATTRIBUTES, asked)
@@ -204,6 +206,11 @@ impl Call<'_, '_> {
                     .iter()
                     .map(|it| it.name.as_str().into());
                 Vec::from_iter(names.zip((0..).map(Resource::ClusterConnection)))
+            }
+            Kind::ConnectionRouter => {
+                let all = self.management.connection_routers.iter();
+                let names = all.map(|it| Arc::clone(&it.name));
+                Vec::from_iter(names.zip((0..).map(Resource::ConnectionRouter)))
             }
             Kind::BroadcastGroup => {
                 let names = cx

@@ -29,11 +29,13 @@ pub enum Table {
     MirrorAcknowledgements = 7,
     /// The key is a page and an origin; the value is the range of the ids of that origin's messages in the page.
     MirrorSpans = 8,
+    /// The key is the name of a connection router, a NUL and a client's key; the value is the node id of its target.
+    RouterTargets = 9,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 9] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -43,6 +45,7 @@ impl Table {
         Self::Mirrors,
         Self::MirrorAcknowledgements,
         Self::MirrorSpans,
+        Self::RouterTargets,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");

@@ -415,6 +415,21 @@ fn a_payload_cut_anywhere_or_lengthened_is_refused() {
     }
 }
 
+/// Golden bytes of level 3, which later releases must read.
+#[test]
+fn a_cached_target_of_a_connection_router_keeps_its_bytes() {
+    let record = Record::ClusterEntry(ClusterEntry {
+        id: SettingId(22),
+        table: Table::RouterTargets,
+        key: "r\0k".into(),
+        time: 0,
+        value: "n".into(),
+    });
+    let golden = b"\x16\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\0\x03\0\0\0r\0k\x01\0\0\0n";
+    assert_eq!(&encode(&record)[..], golden);
+    assert_eq!(decode(37, golden), Some(record));
+}
+
 #[test]
 fn an_unknown_record_kind_is_refused() {
     assert_eq!(decode(0, &[0; 8]), None);

@@ -6,6 +6,8 @@
 mod forward;
 mod link;
 mod membership;
+#[doc(hidden)]
+pub mod readiness;
 mod scale_down;
 
 use std::sync::Arc;

@@ -33,7 +33,7 @@ pub(crate) struct ConnectRequest {
     pub keep_alive: u16,
     /// The limits that the client set.
     pub limits: ClientLimits,
-    is_assigned: bool,
+    pub is_assigned: bool,
     clean: bool,
     will: Option<Box<Will>>,
 }

@@ -15,7 +15,7 @@ use super::widget::{Choices, Link, Tag};
 use super::{addresses, queues, text};
 
 /// Each kind with its word in links, and its label.
-const KINDS: [(Kind, &str, &str); 9] = [
+const KINDS: [(Kind, &str, &str); 10] = [
     (Kind::Broker, "", "Broker"),
     (Kind::Acceptor, "acceptor", "Acceptors"),
     (Kind::Bridge, "bridge", "Bridges"),
@@ -29,6 +29,11 @@ const KINDS: [(Kind, &str, &str); 9] = [
         Kind::BrokerConnection,
         "broker-connection",
         "Broker connections",
+    ),
+    (
+        Kind::ConnectionRouter,
+        "connection-router",
+        "Connection routers",
     ),
     (Kind::Divert, "divert", "Diverts"),
     (Kind::Address, "address", "Addresses"),

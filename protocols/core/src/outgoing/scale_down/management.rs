@@ -38,6 +38,8 @@ pub(in crate::outgoing) enum Purpose {
     Release(Arc<CreateQueue>),
     DuplicateIds,
     Bindings,
+    /// This attribute of the broker.
+    Attribute(&'static str),
     /// Only as a result: a request about this queue has failed, for this reason.
     Failed(Arc<CreateQueue>, String),
 }
@@ -203,6 +205,11 @@ impl Management {
         self.ask(Purpose::Bindings, &resource, "bindingNames", None, cx);
     }
 
+    /// Reads an attribute of the broker.
+    pub fn read_attribute(&mut self, name: &'static str, cx: &mut Context<'_>) {
+        self.ask(Purpose::Attribute(name), "broker", name, None, cx);
+    }
+
     /// Calls the operation `name`, or without `parameters` reads the attribute.
     fn ask(
         &mut self,
@@ -275,6 +282,7 @@ impl Management {
             Purpose::NodeId => return end("does not state its node id"),
             Purpose::DuplicateIds => return end("refused duplicate ids"),
             Purpose::Bindings => return end("does not list its bindings"),
+            Purpose::Attribute(_) => return end("does not state its readiness"),
             Purpose::Release(it) => (drop_fault(&it), it),
             Purpose::FullPolicy(it) => (
                 format!("the target does not state its address settings: {reason}"),

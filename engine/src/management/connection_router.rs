@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The resource `connectionrouter.NAME`: Artemis's `ConnectionRouterControl`. The routers run in the host. The engine passes
+//! operations on to them, and stores their persisted caches.
+
+use std::sync::Arc;
+
+use hind_model::id::{SettingId, Ticket};
+
+use super::Management;
+use super::facts::NodeRequest;
+use super::handler::{Handler, operation};
+use super::host::HostRequest;
+use super::operation::{Attribute, Call, Outcome};
+use crate::context::Context;
+use crate::storage::Level;
+use crate::storage::record::{ClusterEntry, Record, Table};
+use crate::turn::Turn;
+
+/// What attributes show of a connection router.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RouterFacts {
+    /// Its name.
+    pub name: Arc<str>,
+    /// Its `key-filter`.
+    pub key_filter: Option<Arc<str>>,
+    /// Its `local-target-filter`.
+    pub local_target_filter: Option<Arc<str>>,
+}
+
+/// What the host's connection routers tell the engine.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RouterReport {
+    /// These are all routers now.
+    Deployed(Vec<RouterFacts>),
+    /// The router of this name waits for its persisted cache, as [`RouterRequest::Restore`].
+    Started(Arc<str>),
+    /// An entry of a persisted cache has changed.
+    Cached {
+        /// The router's name.
+        router: Arc<str>,
+        /// The client's key.
+        key: Arc<str>,
+        /// The target; `None` removes the entry.
+        node_id: Option<Arc<str>>,
+    },
+}
+
+/// What the engine asks of a connection router.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RouterRequest {
+    /// `getTarget` of this key.
+    Target(Arc<str>),
+    /// `getTargetAsJSON` of this key.
+    TargetAsJson(Arc<str>),
+    /// Replace `key-filter`; a blank one removes it.
+    SetKeyFilter(Arc<str>),
+    /// The same for `local-target-filter`.
+    SetLocalTargetFilter(Arc<str>),
+    /// Take these keys and node ids into the cache, oldest first. No caller waits for the answer.
+    Restore(Vec<(Arc<str>, Arc<str>)>),
+}
+
+/// The attributes of a connection router.
+pub(super) const ATTRIBUTES: &[Attribute<RouterFacts>] = &[
+    Attribute {
+        getter: "getLocalTargetFilter",
+        read: |of| of.at.local_target_filter.as_ref().into(),
+    },
+    Attribute {
+        getter: "getTargetKeyFilter",
+        read: |of| of.at.key_filter.as_ref().into(),
+    },
+];
+
+/// The operations of a connection router, by its index.
+pub(super) const OPERATIONS: &[&[Handler<usize>]] = &[&[
+    operation("getTarget", |call, index, arguments| {
+        call.ask_router(index, RouterRequest::Target(arguments.name(0)?))
+    }),
+    operation("getTargetAsJSON", |call, index, arguments| {
+        call.ask_router(index, RouterRequest::TargetAsJson(arguments.name(0)?))
+    }),
+    operation("setLocalTargetFilter", |call, index, arguments| {
+        let filter = arguments.text(0).unwrap_or_default().into();
+        call.ask_router(index, RouterRequest::SetLocalTargetFilter(filter))
+    }),
+    operation("setTargetKeyFilter", |call, index, arguments| {
+        let filter = arguments.text(0).unwrap_or_default().into();
+        call.ask_router(index, RouterRequest::SetKeyFilter(filter))
+    }),
+]];
+
+impl Call<'_, '_> {
+    fn ask_router(&mut self, index: usize, request: RouterRequest) -> Outcome {
+        let name = Arc::clone(&self.management.connection_routers[index].name);
+        self.ask_host(HostRequest::ConnectionRouter(name, request))
+    }
+}
+
+impl Management {
+    /// Takes a report of the host's connection routers, which bound the sizes of their caches.
+    pub(crate) fn router_reported(
+        &mut self,
+        cx: &mut Context,
+        report: RouterReport,
+        turn: &mut Turn<'_>,
+    ) {
+        let stored = cx.state.cluster_entries().of(Table::RouterTargets);
+        match report {
+            RouterReport::Deployed(routers) => self.connection_routers = routers,
+            RouterReport::Started(router) => {
+                let prefix = stored_key(&router, "");
+                let own = stored.after(0).filter_map(|entry| {
+                    let key = entry.key.strip_prefix(&prefix)?;
+                    Some((key.into(), Arc::clone(&entry.value)))
+                });
+                let restore = RouterRequest::Restore(own.collect());
+                let request = HostRequest::ConnectionRouter(router, restore);
+                // The tickets of operations begin at 1.
+                self.request_of_node(NodeRequest::Host(Ticket(0), request));
+            }
+            RouterReport::Cached {
+                router,
+                key,
+                node_id,
+            } => {
+                let key = stored_key(&router, &key);
+                let known = stored.get(&key).map(|it| it.id);
+                // Level 2 has no such table.
+                let node_id = node_id.filter(|_| turn.storage.allows(Level::THIRD));
+                let record = match (node_id, known) {
+                    (Some(value), _) => Record::ClusterEntry(ClusterEntry {
+                        id: SettingId(cx.new_id(turn)),
+                        table: Table::RouterTargets,
+                        key: key.into(),
+                        time: 0,
+                        value,
+                    }),
+                    (None, Some(id)) => Record::SettingRemoved(id),
+                    (None, None) => return,
+                };
+                cx.commit(None, &[record], true, turn);
+            }
+        }
+    }
+}
+
+/// A name from broker.xml cannot contain a NUL.
+fn stored_key(router: &str, key: &str) -> String {
+    format!("{router}\0{key}")
+}
