@@ -9,7 +9,7 @@ import pytest
 
 from arbiters.services import manager
 from security.certificates import STORE
-from support.broker import PASSWORD, USER, changes, core_settings, free_offset, wait_until
+from support.broker import PASSWORD, USER, address_setting, changes, core_settings, free_offset, wait_until
 from support.console import go, log_in, press, rows, watched
 from support.jolokia import BROKER, Managed, execute, queue, read
 from support.paths import TLS_SAMPLES
@@ -29,7 +29,7 @@ certificates {{ {JAAS}.TextFileCertificateLoginModule required
     org.apache.activemq.jaas.textfiledn.user="cert-users.properties" org.apache.activemq.jaas.textfiledn.role="site-roles.properties"; }};
 """
 FILES = {"scram-users.properties": "ann = of-ann\n", "site-roles.properties": "amq = ann\n",
-         "cert-users.properties": "ann=CN=ann,OU=Clients,O=Hind,C=CH\n"}
+         "cert-users.properties": "ann=CN=ann, OU=Clients, O=Hind, C=CH\n"}
 SCRAM = "securityDomain=proved;saslLoginConfigScope=proofs;saslMechanisms=SCRAM-SHA-"
 # Each acceptor's distance from the port of Core, and its parameters.
 ACCEPTORS = {
@@ -100,7 +100,7 @@ def eventually(condition, what):
 
 @pytest.fixture(scope="module")
 def far(hind):
-    with Site(hind, queues("one", "two", "locked")) as broker:
+    with Site(hind, queues("one", "two", "locked"), address_setting("lost", auto_create_addresses="false", auto_create_queues="false")) as broker:
         yield broker
 
 
@@ -129,7 +129,7 @@ def test_it_logs_in_by_scram_or_certificate_at_the_first_address_that_answers(re
 
 
 def test_a_stopped_or_failed_connection_shows_everywhere_and_a_reload_changes_only_what_differs(hind, far, chromium):
-    missing = '<bridge name="b"><bridge-to-queue name="p" remote-address="nowhere::lost"><include address-match="#" queue-match="lost"/></bridge-to-queue></bridge>'
+    missing = '<bridge name="b"><bridge-to-queue name="p"><include address-match="#" queue-match="lost"/></bridge-to-queue></bridge>'
     down = connection("two", f"tcp://127.0.0.1:{5672 + free_offset()}")
     configured = core_settings(broker_connections=connection("one", far.uri()) + down + connection("&lt;lost>", far.uri(), inside=missing))
     with Site(hind, queues("one", "two", "lost"), configured) as near, watched(chromium, near) as page:
