@@ -22,9 +22,14 @@ pub(super) struct FailureLog {
 impl FailureLog {
     /// Whether a failure is new, and is to be logged.
     pub fn is_new(&mut self, failure: &BridgeEvent) -> bool {
-        let is_new = self.failures.len() < FAILURES_MAX && !self.failures.contains(failure);
+        let mut failure = failure.clone();
+        // A broker's refusal may name the client's port, which differs for each attempt.
+        if let BridgeEvent::Unreachable { reason, .. } = &mut failure {
+            reason.retain(|it| !it.is_ascii_digit());
+        }
+        let is_new = self.failures.len() < FAILURES_MAX && !self.failures.contains(&failure);
         if is_new {
-            self.failures.push(failure.clone());
+            self.failures.push(failure);
         }
         is_new
     }
@@ -43,5 +48,29 @@ impl FailureLog {
         let was_logged = !self.is_flapping();
         self.unstable = self.unstable.saturating_add(1);
         was_logged
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_that_differ_only_in_a_port_are_logged_once() {
+        let mut log = FailureLog::default();
+        let refusals = [
+            ("a:1", "from h:40001"),
+            ("a:1", "from h:40002"),
+            ("a:2", "from h:40003"),
+            ("a:1", "reset"),
+        ];
+        let are_new = refusals.map(|(address, reason)| {
+            log.is_new(&BridgeEvent::Unreachable {
+                address: address.into(),
+                reason: reason.to_owned(),
+                is_harmless: false,
+            })
+        });
+        assert_eq!(are_new, [true, false, true, true]);
     }
 }

@@ -28,6 +28,8 @@ use crate::turn::{Turn, Unit};
 #[derive(Debug, Default)]
 pub(crate) struct MirrorWatch {
     pub sources: Vec<Source>,
+    /// The connections whose lock coordinator does not hold its lock.
+    pub unlocked: Vec<Arc<str>>,
     /// The node whose event is being applied. Its effects do not return there.
     pub via: Option<Arc<str>>,
     /// The address of the expired message whose copy is being routed.
@@ -56,6 +58,8 @@ pub(crate) struct Source {
     /// While the backlog is being sent: the last message that has been, in the order of addresses and then of ids. Later
     /// messages cause no events, because the backlog will include them.
     pub backlog: Option<(AddressId, MessageId)>,
+    /// It is among [`MirrorWatch::unlocked`], and passes no event on: the lock's holder mirrors to every site itself.
+    pub lacks_lock: bool,
     /// Clients wait for the target: `sync` is set, and has not timed out.
     pub is_sync: bool,
     /// The latest event that the target has confirmed.
@@ -69,7 +73,7 @@ pub(crate) struct Source {
 impl Source {
     /// Whether it takes events about this address that have come from `via`.
     pub fn takes(&self, state: &State, address: &str, via: Option<&str>) -> bool {
-        (via.is_none() || via != self.target.as_deref())
+        (via.is_none() || via != self.target.as_deref() && !self.lacks_lock)
             && self.settings.selects(address)
             && state.queues.get(self.queue).is_some()
     }
@@ -104,6 +108,14 @@ impl MirrorWatch {
     #[inline]
     pub fn is_on(&self) -> bool {
         !self.sources.is_empty()
+    }
+
+    /// Sets [`MirrorWatch::unlocked`].
+    pub fn set_unlocked(&mut self, connections: Vec<Arc<str>>) {
+        for source in &mut self.sources {
+            source.lacks_lock = connections.contains(&source.name);
+        }
+        self.unlocked = connections;
     }
 
     /// Notes a new address or queue.

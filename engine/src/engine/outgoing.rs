@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::ha::cluster::Peers;
 use hind_model::id::ConnectionId;
 use hind_model::outgoing::{OutgoingId, Report};
-use hind_model::site::SiteSettings;
+use hind_model::site::{BrokerConnection, SiteSettings};
 
 use super::Engine;
 use crate::context::outgoing::Forwarded;
@@ -50,6 +50,10 @@ impl Engine {
     #[doc(hidden)]
     pub fn follow_locks(&mut self, turn: &mut Turn<'_>) {
         let holds = |name: &Arc<str>| self.management.holds_lock(name);
+        let lacks_lock =
+            |it: &&Arc<BrokerConnection>| !it.lock_coordinator.as_ref().is_none_or(holds);
+        let unlocked = self.sites.settings.connections.iter().filter(lacks_lock);
+        (self.cx.mirrors).set_unlocked(unlocked.map(|it| Arc::clone(&it.name)).collect());
         self.bridges.follow_locks(&mut router!(self), &holds, turn);
     }
 

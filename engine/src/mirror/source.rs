@@ -61,7 +61,9 @@ impl Jobs {
             router.delete_queue(None, outdated, turn);
         }
         let index = router.cx.mirrors.sources.len();
+        let lacks_lock = router.cx.mirrors.unlocked.contains(name);
         router.cx.mirrors.sources.push(Source {
+            lacks_lock,
             name: Arc::clone(name),
             settings: settings.clone(),
             queue: QueueId(0),

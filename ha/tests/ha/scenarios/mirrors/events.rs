@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which events a source makes, and where they go.
 
+use hind_engine::management::facts::LockState;
+
 use super::*;
 
 #[test]
@@ -90,6 +92,22 @@ fn dual_mirrors_exchange_messages_and_acknowledgements_without_reflecting_them()
     assert_eq!(one.consume_all("orders"), numbered((1..60).step_by(2)));
     exchange(&mut one, &mut other);
     assert_eq!(other.count("orders"), 0);
+}
+
+#[test]
+fn a_site_passes_events_on_only_while_it_holds_its_lock() {
+    let [mut first, mut second] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
+    let mut third = site(3, &Default::default(), None);
+    let connection = &mut Arc::make_mut(&mut second.sites).connections[0];
+    Arc::make_mut(connection).lock_coordinator = Some("l".into());
+    second.restart();
+    for (number, state) in [(0, LockState::Unlocked), (1, LockState::Locked)] {
+        second.input(Input::Lock("l".into(), state));
+        first.send_many(1, "orders", number..number + 1);
+        first.mirror_to(&mut second);
+    }
+    second.mirror_to(&mut third);
+    assert_eq!(third.consume_all("orders"), numbered([1]));
 }
 
 #[test]
