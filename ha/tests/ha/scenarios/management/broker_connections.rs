@@ -35,7 +35,7 @@ fn policy(direction: Direction) -> Arc<Policy> {
 }
 
 /// The connection `far`, which bridges the queue `q`.
-fn far(direction: Direction) -> BrokerConnection {
+pub(super) fn far(direction: Direction) -> BrokerConnection {
     let (interval, long) = (Duration::from_secs(5), Duration::from_secs(30));
     BrokerConnection {
         name: "far".into(),
@@ -70,10 +70,18 @@ fn far(direction: Direction) -> BrokerConnection {
 }
 
 /// A broker with the queue `q`, which has reloaded its configuration with this connection.
-fn with(connection: BrokerConnection) -> Broker {
+pub(super) fn with(connection: BrokerConnection) -> Broker {
     let mut broker = Broker::managed(Settings::default());
     broker.create_anycast("q", "");
     broker.reload_sites(vec![Arc::new(connection)]);
+    broker
+}
+
+/// A broker whose link from `q` has had these reports.
+pub(super) fn linked(reports: impl IntoIterator<Item = SiteCommand>) -> Broker {
+    let mut broker = with(far(Direction::To));
+    broker.establish_site();
+    reports.into_iter().for_each(|it| broker.report_link(it));
     broker
 }
 

@@ -20,7 +20,9 @@ use hind_model::message::properties::{
 use hind_model::message::{Message, Qos};
 use hind_model::outgoing::Order;
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::site::{Direction, LinkId, SiteCommand};
 
+use super::broker_connections::{far, linked, with};
 use super::queries::{invoke, queue};
 use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published};
@@ -105,6 +107,11 @@ const STAGES: &[(&str, Stage)] = &[
     ("bridge-stopped", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); it.call(Resource::new(Kind::Bridge, "b"), "stop", "[]") })),
     ("bridge-paused", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); it.call(Resource::new(Kind::Bridge, "b"), "pause", "[]") })),
     ("bridge-blocked", On(PLAIN, DEFAULTS, |it| { it.bridge_q(); let dial = it.bridge_dial(0); it.establish_bridge(BRIDGE, &dial, "far"); })),
+    ("link-down", Alone(|| { let mut it = with(far(Direction::To)); it.produce_for_q(2); it })),
+    ("site-disconnected", Alone(|| { let mut it = with(far(Direction::From)); it.refuse_bridge(0, 1); it })),
+    ("site-stopped", Alone(|| { let mut it = with(far(Direction::From)); it.call(Resource::broker(), "stopBrokerConnection", r#"["far"]"#); it })),
+    ("link-failed", Alone(|| linked([SiteCommand::Failed(LinkId(1), "no such queue".into())]))),
+    ("link-refused", Alone(|| linked([SiteCommand::Attached(LinkId(1)), SiteCommand::Refused(LinkId(1), "full".into())]))),
     ("redistribution-off", Across(DEFAULTS, strand)),
     ("redistribution-delay", Across(|it, _| it.redistribution_delay = Some(Some(Duration::from_secs(3_600))), strand)),
     ("load-balancing", Across(|_, it| connection_of(it).message_load_balancing = MessageLoadBalancing::Off, strand)),
