@@ -58,7 +58,7 @@ pub(crate) struct Source {
     /// While the backlog is being sent: the last message that has been, in the order of addresses and then of ids. Later
     /// messages cause no events, because the backlog will include them.
     pub backlog: Option<(AddressId, MessageId)>,
-    /// It is among [`MirrorWatch::unlocked`], and passes no event on: the lock's holder mirrors to every site itself.
+    /// It is among [`MirrorWatch::unlocked`], and passes on only creations: the lock's holder mirrors to every site itself.
     pub lacks_lock: bool,
     /// Clients wait for the target: `sync` is set, and has not timed out.
     pub is_sync: bool,
@@ -73,7 +73,12 @@ pub(crate) struct Source {
 impl Source {
     /// Whether it takes events about this address that have come from `via`.
     pub fn takes(&self, state: &State, address: &str, via: Option<&str>) -> bool {
-        (via.is_none() || via != self.target.as_deref() && !self.lacks_lock)
+        (via.is_none() || !self.lacks_lock) && self.takes_creation(state, address, via)
+    }
+
+    /// Likewise for a new address or queue. It needs no lock, because the messages that follow under the lock need their queue.
+    pub fn takes_creation(&self, state: &State, address: &str, via: Option<&str>) -> bool {
+        (via.is_none() || via != self.target.as_deref())
             && self.settings.selects(address)
             && state.queues.get(self.queue).is_some()
     }

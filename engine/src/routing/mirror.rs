@@ -264,7 +264,12 @@ impl MirrorWriter<'_> {
             }
             _ => return,
         };
-        if cx.mirrors.sources[source].takes(state, &address, via) {
+        let mirror = &cx.mirrors.sources[source];
+        let is_taken = match is_created {
+            true => mirror.takes_creation(state, &address, via),
+            false => mirror.takes(state, &address, via),
+        };
+        if is_taken {
             cx.spend(crate::work::BINDING);
             let event = MirrorEvent {
                 id: cx.new_id(turn),
