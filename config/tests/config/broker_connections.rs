@@ -309,6 +309,13 @@ fn a_mistake_is_an_error_with_its_line() {
             far(r#"password="ENC(zz)""#, ""),
             "broker.xml:1: the value of password cannot be unmasked",
         ),
+        (
+            far(
+                "",
+                r#"<mirror><property key="sync-timeout" value="0"/></mirror>"#,
+            ),
+            "broker.xml:1: \"0\" is not a valid value for property sync-timeout",
+        ),
         (far(r#"uri="amqp://h:1""#, ""), "broker.xml:1: invalid URI"),
         (
             far(r#"uri="tcp://h:1#tcp://i:0""#, ""),

@@ -127,7 +127,10 @@ fn acknowledgements_of_paged_messages_read_only_their_pages_and_each_once() {
     );
     (source.is_checked, target.is_checked) = (false, false);
     source.send_many(1, "orders", 0..3_000);
-    source.mirror_to(&mut target);
+    // A page is closed only at the end of a turn.
+    for events in source.mirror_events().chunks(20) {
+        target.apply_events(events);
+    }
     target.restart();
     let pages = target.pages_left();
     assert!(pages > 100, "{pages}");
