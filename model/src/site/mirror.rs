@@ -287,18 +287,21 @@ mod tests {
         }
     }
 
-    #[test]
-    fn an_event_hides_the_priority_and_expiration_of_its_message_until_it_is_unwrapped() {
-        let event = MirrorEvent {
+    fn event<'a>() -> MirrorEvent<'a> {
+        MirrorEvent {
             origin: "a",
             id: 5,
             via: "b",
             queues: ["one", "two"].into_iter().collect(),
             ..MirrorEvent::new(Action::Send, 1_000)
-        };
-        let wrapped = event.wrap(&message());
+        }
+    }
+
+    #[test]
+    fn an_event_hides_the_priority_and_expiration_of_its_message_until_it_is_unwrapped() {
+        let wrapped = event().wrap(&message());
         assert_eq!((wrapped.priority, wrapped.expiration), (4, 0));
-        assert_eq!(MirrorEvent::of(&wrapped), Some(event));
+        assert_eq!(MirrorEvent::of(&wrapped), Some(event()));
         assert_eq!(MirrorId::of(&wrapped), None);
         let mut unwrapped = MirrorEvent::unwrap(&wrapped);
         unwrapped.properties = unwrapped.properties.without_mark();
