@@ -13,6 +13,7 @@ from sites.linked import PLAIN_INSTANCE, SECONDS, Site, addresses, connected
 from sites.mirror_link import ADDRESS, LinkClosed, MirrorLink, command, long, message
 from support import qpid_proton, raw_amqp
 from support.broker import PASSWORD, USER, Broker, address_setting, changes, free_offsets, wait_until
+from support.browser import Browser
 from support.stomp_py import text
 
 pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=60)]
@@ -186,6 +187,9 @@ def test_the_lag_shows_while_the_target_is_down_and_a_synchronous_mirror_stops_w
     Site(source).send("orders", "late", "later")
     assert (metric("lag_messages"), metric("sync"), "HIND5753" in source.log_text()) == (2, 0, True)
     assert metric("lag_seconds") >= 1.4
+    browser = Browser(source)
+    browser.log_in()
+    assert re.search(r"Mirror lag: [1-9]\d* s, 2 messages", browser.request("/console/broker-connections").text)
     target.start()
     wait_until(lambda: "HIND5754" in source.log_text(), SECONDS, "a synchronous mirror")
     assert (Site(target).count("orders"), metric("lag_seconds")) == (3, 0)

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connections to other sites: mirrors, federation and AMQP bridges."""
