@@ -11,6 +11,7 @@ mod addresses;
 mod cluster_uris;
 mod document;
 mod export;
+mod federations;
 mod incomplete;
 mod logins;
 mod names;

@@ -160,7 +160,7 @@ pub(crate) fn read(
     let literal_match_markers = literal_match_markers(core, findings);
     patterns(core, wildcards, literal_match_markers, findings);
     let connectors = Connectors::read(core, vocabulary, &codec, findings);
-    let (cluster, forwarding) = cluster(core, &connectors, &codec, source, findings);
+    let (cluster, forwarding, federations) = cluster(core, &connectors, &codec, source, findings);
     let context = LockContext {
         codec: &codec,
         variables,
@@ -190,7 +190,9 @@ pub(crate) fn read(
         locks: &lock_coordinators,
         connection_ttl: periods.connection_ttl_override,
     };
-    let sites = broker_connections::read(core, context, findings);
+    let mut sites = broker_connections::read(core, context, findings);
+    sites.connections.extend(federations.connections);
+    sites.downstream_roles = federations.downstream_roles;
     Settings {
         position: core.position.clone(),
         name,
@@ -242,7 +244,7 @@ fn cluster(
     codec: &Codec,
     source: &mut Source<'_>,
     findings: &mut Findings,
-) -> (Cluster, ClusterSettings) {
+) -> (Cluster, ClusterSettings, SiteSettings) {
     let earlier = findings.errors.len();
     let groups = DiscoveryGroups::read(core, connectors, source, findings);
     let cluster = cluster_connections::read(core, connectors, &groups, codec, findings);
@@ -267,7 +269,8 @@ fn cluster(
         cluster_user: cluster.user.as_ref(),
     };
     let forwarding = forwarding::read(core, context, findings);
-    (cluster, forwarding)
+    let federations = crate::broker::federations::read(core, context, findings);
+    (cluster, forwarding, federations)
 }
 
 fn literal_match_markers(core: &Element, findings: &mut Findings) -> Option<(char, char)> {

@@ -348,6 +348,10 @@ impl Engine {
                     Mirrors::attached(&mut self.cx, (&connection.name, from), node);
                 }
             }
+            Command::Site(SiteCommand::Downstream(upstream)) => {
+                let (request, settings) = ((from, upstream), &self.sites.settings);
+                (self.bridges).accept_downstream(&mut router!(self), request, settings, turn);
+            }
             Command::Site(command) => self.sites.command(&mut self.cx, from, command, turn),
             Command::Advisory(command) => {
                 self.routing

@@ -2,7 +2,7 @@
 //! The log lines about the connections to other sites, and their links.
 
 use hind_engine::notice::bridge::BridgeEvent;
-use hind_engine::notice::site::SiteEvent;
+use hind_engine::notice::site::{DownstreamEvent, SiteEvent};
 use hind_model::site::{BrokerConnection, Direction, Link, Wire};
 
 use super::catalogue::sites;
@@ -13,6 +13,7 @@ pub(super) fn line(event: SiteEvent) -> Line {
     match event {
         SiteEvent::Mirror(name, notice) => super::mirror_lines::line(&name, notice),
         SiteEvent::Connection(connection, event) => of_connection(&connection, event),
+        SiteEvent::Downstream(name, event) => of_downstream(&name, event),
         SiteEvent::LinkFailed(link, reason) => sites::LINK_FAILED.line(format!(
             "The {} has failed: {reason}. Its messages stay at their source until it is attached again.",
             named(&link)
@@ -81,5 +82,23 @@ fn of_connection(connection: &BrokerConnection, event: BridgeEvent) -> Line {
         )),
         BridgeEvent::Stopped => Line::server_info(format!("Stopped broker connection {name}")),
         other => super::bridge_lines::line(name, other),
+    }
+}
+
+fn of_downstream(name: &str, event: DownstreamEvent) -> Line {
+    match event {
+        DownstreamEvent::Deployed { remote, user } => sites::DOWNSTREAM_DEPLOYED.line(format!(
+            "Core federation downstream {name} has been deployed. Request sent by user {user} from {remote}."
+        )),
+        DownstreamEvent::Undeployed { remote } => sites::DOWNSTREAM_UNDEPLOYED
+            .line(format!("Connection from {remote} closed. Undeployed Core federation {name}.")),
+        DownstreamEvent::Unauthorized { remote, user } => sites::DOWNSTREAM_UNAUTHORIZED.line(format!(
+            "Unable to process Core federation downstream request from {remote}. User {user} is not authorized. Closing \
+             connection. To accept {name}, name a role of that user in <federations downstream-authorization>."
+        )),
+        DownstreamEvent::TooMany { remote, limit } => sites::TOO_MANY_DOWNSTREAMS.line(format!(
+            "Core federation downstream {name} from {remote} is refused: this broker has its limit of {limit}. Configure \
+             it here as an <upstream>."
+        )),
     }
 }

@@ -40,7 +40,8 @@ pub fn amqp(
         allowed: is_restricted.then(|| options.mechanisms.clone()),
     };
     let seed = entropy::seed()?;
-    Ok(outgoing::connection(dial, options, sasl, seed, now, out))
+    let machine = outgoing::connection(dial, options, sasl, seed, now, out);
+    Ok(machine.with_tunnelling(hind_core::tunnelling()))
 }
 
 /// The SCRAM mechanisms, the strongest first; none without a user and a password.

@@ -126,14 +126,14 @@ fn instance_with(elements: &str) -> Place {
     place
 }
 
-const WARNED: &str = "<federations/>";
+const WARNED: &str = "<log-journal-write-rate>true</log-journal-write-rate>";
 
 #[test]
 fn an_error_does_not_hide_the_warnings() {
     let place = instance_with(&format!("{WARNED}<id-cache-size>many</id-cache-size>"));
     let done = place.hind(&["check", "config", "i"]);
     assert!(done.err.ends_with("i: 1 error\n"), "{done:?}");
-    assert!(done.out.contains("<federations>"), "{done:?}");
+    assert!(done.out.contains("<log-journal-write-rate>"), "{done:?}");
     let done = place.hind(&["check", "config", "i/etc/broker.xml", "--json"]);
     assert!(done.out.contains("\"level\":\"warn\""), "{done:?}");
     let done = place.artemis(&["run"]);

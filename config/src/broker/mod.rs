@@ -16,6 +16,7 @@ pub mod core;
 pub(crate) mod discovery_groups;
 pub(crate) mod diverts;
 pub(crate) mod dns_groups;
+pub(crate) mod federations;
 pub(crate) mod forwarding;
 pub(crate) mod ha_policy;
 mod jgroups;

@@ -14,6 +14,7 @@ const RELOADABLE: [&str; 7] = [
     "broker-connections",
     "connection-routers",
     "diverts",
+    "federations",
     "security-settings",
 ];
 

@@ -10,7 +10,7 @@ use crate::xml::Element;
 
 use super::names::Names;
 use super::place::Places;
-use super::{REDACTED, policies, sites};
+use super::{REDACTED, federations, policies, sites};
 
 const FACTORIES: &str = "org.apache.activemq.artemis.core.remoting.impl.netty";
 
@@ -97,7 +97,12 @@ impl Export<'_> {
             _ => {
                 for attribute in element.attributes.iter().filter(|it| it.name != "match") {
                     let name = self.places.names.property(of, &attribute.name);
-                    self.line(&format!("{prefix}{name}"), &attribute.value);
+                    let holder = federations::holder(of, &attribute.name);
+                    let key = match of {
+                        "federations" => federations::AUTHORIZATION.to_owned(),
+                        _ => format!("{prefix}{holder}{name}"),
+                    };
+                    self.line(&key, &attribute.value);
                 }
                 for (name, value) in sites::transport_properties(element) {
                     self.line(&format!("{prefix}{name}"), value);
@@ -105,10 +110,23 @@ impl Export<'_> {
                 let vocabulary = self.places.vocabulary;
                 let words = vocabulary.words(of).iter();
                 for word in words.filter(|it| it.place == Place::Element) {
-                    self.children(prefix, element, of, word);
+                    let holder = federations::holder(of, word.name);
+                    match word.name {
+                        "policy" if federations::has_references(of) => {
+                            self.references(prefix, element)
+                        }
+                        _ => self.children(&format!("{prefix}{holder}"), element, of, word),
+                    }
                 }
             }
         }
+    }
+
+    /// Writes the `<policy>` children of a federation's stream or policy set.
+    fn references(&mut self, prefix: &str, parent: &Element) {
+        let references = parent.all("policy").filter_map(|it| it.attribute("ref"));
+        let list = Vec::from_iter(references.map(|it| it.value.as_str())).join(",");
+        self.line(&format!("{prefix}{}", federations::REFERENCES), &list);
     }
 
     /// Writes the children of `parent` that are called `word`.

@@ -10,7 +10,7 @@ use crate::xml::Element;
 use crate::xml::check::shown;
 
 use super::names::{self, Names};
-use super::{addresses, permissions, policies, sites};
+use super::{addresses, federations, permissions, policies, sites};
 
 /// The attributes that identify an item of a list.
 const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
@@ -83,7 +83,7 @@ impl<'a> Setting<'a> {
     }
 
     /// Nothing may follow: the value belongs here.
-    fn end(self) -> Result<(), PropertyError> {
+    pub fn end(self) -> Result<(), PropertyError> {
         match self.rest.first() {
             None if self.removes => Err(PropertyError::wrong(
                 format!(
@@ -195,6 +195,9 @@ impl Places<'_> {
         if let Some(outcome) = sites::put(self, element, (of, name), inner) {
             return outcome;
         }
+        if let Some(outcome) = federations::put(self, element, (of, name), inner) {
+            return outcome;
+        }
         if let Some(target) = self.names.target(of, name) {
             return self.follow(element, of, target, inner);
         }
@@ -223,7 +226,7 @@ impl Places<'_> {
     }
 
     /// Goes where the table of names leads.
-    fn follow(
+    pub fn follow(
         &self,
         element: &mut Element,
         of: &str,
@@ -311,7 +314,7 @@ impl Places<'_> {
         let words = self.vocabulary.words(list);
         let is_plain = |word: &Word| !matches!(word.value.kind, Kind::Elements(_));
         // A federation has several lists.
-        if words.iter().any(is_plain) || list == "amqp-federation-type" {
+        if words.iter().any(is_plain) && list != "federations" || list == "amqp-federation-type" {
             return None;
         }
         words.iter().rev().find_map(|word| self.item(word))

@@ -27,7 +27,9 @@ const ELEMENTS: [(&str, &str, &str); 6] = [
 ];
 
 /// The types of policies, and those of their matches.
-const POLICIES: [(&str, &str); 4] = [
+const POLICIES: [(&str, &str); 6] = [
+    ("addressPolicyType", "addressMatchType"),
+    ("queuePolicyType", "queueMatchType"),
     ("amqpBridgeAddressType", "addressMatchType"),
     ("amqpBridgeQueueType", "queueMatchType"),
     ("amqpFederationAddressPolicyType", "addressMatchType"),

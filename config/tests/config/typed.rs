@@ -422,9 +422,11 @@ fn a_setting_without_effect_is_noted_with_its_line() {
         ["Info broker.xml:3: useEpoll has no meaning without a JVM"]
     );
     assert_eq!(
-        notes("<federations/>\n<thread-pool-max-size>9</thread-pool-max-size>"),
+        notes(
+            "<log-journal-write-rate>true</log-journal-write-rate>\n<thread-pool-max-size>9</thread-pool-max-size>"
+        ),
         [
-            "Warn broker.xml:3: <federations> is not supported yet and has no effect",
+            "Warn broker.xml:3: <log-journal-write-rate> is not supported yet and has no effect",
             "Info broker.xml:4: <thread-pool-max-size> has no meaning without a JVM",
         ]
     );

@@ -13,7 +13,8 @@ use hind_model::topology::Member;
 
 use super::endpoint::{Discovered, Endpoint};
 use super::log::{FailureLog, STABLE_AFTER};
-use super::target::{KnownNode, Target};
+use super::site::FollowedPair;
+use super::target::{Configured, KnownNode, Target};
 use super::trouble::Refusals;
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -100,6 +101,7 @@ pub(crate) struct Bridge {
     /// The sums of its closed connections; `unconfirmed` is that of the last one that forwarded.
     forwarded: Forwarded,
     log: FailureLog,
+    pair: FollowedPair,
 }
 
 impl Bridge {
@@ -121,6 +123,7 @@ impl Bridge {
             has_connected: false,
             forwarded: Forwarded::default(),
             log: FailureLog::default(),
+            pair: FollowedPair::default(),
         }
     }
 
@@ -320,6 +323,7 @@ impl Bridge {
         }
         if self.round.is_empty() {
             self.round = self.target.round(cx, discovered, self.failures);
+            self.pair.prefer(&self.target, &mut self.round);
         }
         let Some(endpoint) = self.round.pop_front() else {
             self.await_discovery(turn);
@@ -412,7 +416,7 @@ impl Bridge {
         self.round.clear();
         let unconfirmed = std::mem::take(&mut self.forwarded.unconfirmed);
         match &mut self.target {
-            Target::Site(_) => {}
+            Target::Site(site) => self.pair.connected(site, (node_id, endpoint), &updates),
             Target::Member(target) => {
                 target.leaves = None;
                 let node = &target.member.node_id;
@@ -441,12 +445,18 @@ impl Bridge {
 
     /// A topology update from the other broker. A cluster bridge relies on this node's topology instead.
     pub(super) fn topology(&mut self, member: Member) {
-        let (Some(attempt), Target::Configured(target)) = (&mut self.attempt, &mut self.target)
-        else {
+        let Some(attempt) = &mut self.attempt else {
             return;
         };
-        match (&mut target.node, attempt.established) {
-            (Some(node), Some(_)) => node.learn(&member),
+        match (&mut self.target, attempt.established) {
+            (Target::Member(_), _) => {}
+            (
+                Target::Configured(Configured {
+                    node: Some(node), ..
+                }),
+                Some(_),
+            ) => node.learn(&member),
+            (Target::Site(_), Some(_)) => self.pair.learn(&member),
             _ if attempt.updates.len() < UPDATES_MAX => attempt.updates.push(member),
             _ => {}
         }

@@ -5,6 +5,7 @@
 
 mod cluster;
 mod deploy;
+mod downstream;
 mod endpoint;
 mod link;
 mod log;
@@ -69,6 +70,7 @@ pub(crate) struct Bridges {
     stopped_connections: OrderedSet<usize>,
     /// The members that have scaled down, until their messages are redirected.
     departed: Vec<Departed>,
+    downstreams: downstream::Downstreams,
     /// Whether the broker serves, and is not stopping.
     is_running: bool,
 }

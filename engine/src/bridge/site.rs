@@ -1,14 +1,58 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Adds, replaces and removes the connections to other sites.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
-use hind_model::site::{BrokerConnection, SiteSettings};
+use hind_model::site::{BrokerConnection, SiteSettings, Wire};
+use hind_model::topology::Member;
 
+use super::endpoint::{Endpoint, static_connectors};
+use super::target::KnownNode;
 use super::{Bridge, BridgeId, Bridges, Control, Target, group_name};
 use crate::routing::Router;
 use crate::turn::Turn;
+
+/// The pair of brokers that a Core federation with `ha` was last connected to.
+#[derive(Debug, Default)]
+pub(super) struct FollowedPair(Option<KnownNode>);
+
+impl FollowedPair {
+    /// The connection is established. `updates` is the other broker's initial topology.
+    pub fn connected(
+        &mut self,
+        connection: &BrokerConnection,
+        (id, endpoint): (Option<Arc<str>>, Endpoint),
+        updates: &[Member],
+    ) {
+        if matches!(&connection.wire, Wire::Core(stream) if stream.ha) {
+            let same = self.0.take().filter(|it| it.id == id);
+            let pair = same.map(|it| it.pair).unwrap_or_default();
+            self.0 = Some(KnownNode { id, endpoint, pair });
+            updates.iter().for_each(|member| self.learn(member));
+        }
+    }
+
+    pub fn learn(&mut self, member: &Member) {
+        if let Some(node) = &mut self.0 {
+            node.learn(member);
+        }
+    }
+
+    /// Puts its brokers before the other addresses of a round: they have the queues of the federated addresses.
+    pub fn prefer(&self, target: &Target, round: &mut VecDeque<Endpoint>) {
+        let (Some(node), Target::Site(connection)) = (&self.0, target) else {
+            return;
+        };
+        let connectors = static_connectors(&connection.peers);
+        for address in node.pair.iter().rev() {
+            round.retain(|it| it.address != *address);
+            let parameters = &node.endpoint.parameters;
+            round.push_front(Endpoint::announced(address, connectors, parameters));
+        }
+    }
+}
 
 impl Bridges {
     /// The connections to other sites.
@@ -35,7 +79,10 @@ impl Bridges {
         wanted: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        let present = Vec::from_iter(self.sites().map(|(id, _, it)| (id, Arc::clone(it))));
+        self.review_downstreams(router.cx, wanted, turn);
+        let configured =
+            (self.sites()).filter(|(id, ..)| !self.downstreams.senders.contains_key(id));
+        let present = Vec::from_iter(configured.map(|(id, _, it)| (id, Arc::clone(it))));
         for (id, connection) in &present {
             if !wanted.connections.contains(connection) {
                 self.has_group_change |= group_name(&connection.peers).is_some();

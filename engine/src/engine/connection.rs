@@ -153,6 +153,7 @@ impl Engine {
             client,
             turn,
         );
+        (self.bridges).end_downstreams(&mut router!(self), client, turn);
         self.connection_names.forget(client);
         self.flow.forget_credit_requests(client);
         let state = self.cx.clients.get(client);

@@ -19,6 +19,8 @@ pub enum SiteEvent {
     MessageRefused(Arc<Link>, String),
     /// A policy wants more links than one connection may have.
     TooManyLinks(Arc<Policy>, usize),
+    /// An event of the downstream with this name, which another broker has asked for.
+    Downstream(Arc<str>, DownstreamEvent),
     /// An event of a mirror. At the source the name is that of its connection, and at the target it is the source's node id.
     Mirror(Arc<str>, MirrorNotice),
 }
@@ -40,4 +42,17 @@ pub enum MirrorNotice {
     TooManyEarly(usize),
     /// The target lacks the queue of an acknowledgement.
     UnknownQueue(Arc<str>),
+}
+
+/// What has become of another broker's request for a downstream. `remote` is the address of its connection.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum DownstreamEvent {
+    /// This broker connects back.
+    Deployed { remote: String, user: Arc<str> },
+    /// The connection that has asked for it is closed.
+    Undeployed { remote: String },
+    /// The user has no role of `downstream-authorization`.
+    Unauthorized { remote: String, user: Arc<str> },
+    /// This broker has the most downstreams that it may have.
+    TooMany { remote: String, limit: usize },
 }

@@ -110,7 +110,10 @@ impl Demand<'_> {
             if has_filter {
                 link.selector = Arc::clone(&queue.record().filter);
             }
-            if has_filter || self.cx.settings.wildcard.is_wildcard(address) {
+            // Core federation keeps the addresses of the messages for a wildcard subscription.
+            let is_wildcard = policy.kind != PolicyKind::CoreFederation
+                && self.cx.settings.wildcard.is_wildcard(address);
+            if has_filter || is_wildcard {
                 link.local.queue = Some(Arc::clone(queue.name()));
             }
             wanted.push(link);

@@ -17,5 +17,5 @@ pub use link::{
     BROKER_CONNECTION, FEDERATION_NAME, Link, LinkId, Resource, SiteCommand, SiteOrder,
 };
 pub use policy::{AutoDelete, Direction, Match, Policy, PolicyKind, Scope};
-pub use stream::{CoreStream, Downstream};
+pub use stream::{CoreStream, Downstream, referenced_policies};
 pub use tuning::Tuning;

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BytesMut;
+use hind_model::command::Command;
 use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
+use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::{ScaleDownGroups, Topology};
 
@@ -18,6 +20,7 @@ use crate::codec::packet::connection::{DisconnectConsumer, code};
 use crate::codec::packet::session::CreateSession;
 use crate::codec::{Dialect, Frame, Kind, Malformed, Packet, Version, channel};
 use crate::context::{Context, send_packet};
+use crate::downstream::{self, REQUEST_BYTES_MAX};
 use crate::failover;
 use crate::handshake::LOGIN;
 use crate::options::Options;
@@ -195,6 +198,7 @@ impl Connection {
                 let packet = Packet::decode(frame, self.version)?;
                 self.handle_cluster_channel(packet, out);
             }
+            channel::FEDERATION => self.handle_federation_channel(frame, out)?,
             of_session => {
                 let Ok(number) = u32::try_from(of_session) else {
                     return Ok(());
@@ -213,6 +217,34 @@ impl Connection {
                     self.limit_held_uploads(out);
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Passes a request for a downstream to the engine, which knows the roles that may make one.
+    fn handle_federation_channel(
+        &mut self,
+        frame: &Frame,
+        out: &mut Outbound,
+    ) -> Result<(), Malformed> {
+        let upstream = match frame.size() {
+            _ if self.sessions.is_empty() => Err("the client has not logged in".to_owned()),
+            size if size > REQUEST_BYTES_MAX => {
+                Err(format!("it exceeds {REQUEST_BYTES_MAX} bytes"))
+            }
+            _ => match Packet::decode(frame, self.version)? {
+                Packet::FederationDownstreamConnect(request) => downstream::upstream(&request),
+                _ => return Ok(()),
+            },
+        };
+        match upstream {
+            Ok(it) => out
+                .commands
+                .push(Command::Site(SiteCommand::Downstream(it.into()))),
+            Err(why) => self.close(
+                format!("cannot accept its downstream federation: {why}"),
+                out,
+            ),
         }
         Ok(())
     }

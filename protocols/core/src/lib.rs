@@ -33,6 +33,7 @@ mod credit;
 mod delivered;
 mod delivery;
 mod download;
+mod downstream;
 pub mod exported;
 mod failover;
 pub mod forwarded;

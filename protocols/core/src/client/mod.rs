@@ -67,6 +67,8 @@ pub struct Client {
     awaits_cluster_login: bool,
     /// In the order of their channels, which is that of their creation.
     sessions: Vec<Session>,
+    /// The consumer of the last [`Incoming::ConsumerClosed`], if the broker has named one.
+    closed_consumer: Option<i64>,
     /// The length of the input after the last call. Longer input means that the broker has sent something.
     unread: usize,
 }
@@ -91,6 +93,7 @@ impl Client {
             awaits_topology: true,
             awaits_cluster_login: false,
             sessions: Vec::new(),
+            closed_consumer: None,
             unread: 0,
         };
         out.head().put_slice(Dialect::Artemis.handshake());
@@ -133,6 +136,16 @@ impl Client {
     /// Sends a packet on the cluster channel, such as an announcement.
     pub fn send_to_cluster(&self, packet: &Packet, out: &mut Segments) {
         self.write(packet, channel::CLUSTER, out);
+    }
+
+    /// Sends a packet on the federation channel.
+    pub(crate) fn send_to_federation(&self, packet: &Packet, out: &mut Segments) {
+        self.write(packet, channel::FEDERATION, out);
+    }
+
+    /// Takes the id of the consumer that [`Incoming::ConsumerClosed`] is about; `None` if the broker closes the connection too.
+    pub(crate) fn closed_consumer(&mut self) -> Option<i64> {
+        self.closed_consumer.take()
     }
 
     /// Takes frames from `input` until one concerns the owner; `None`: more bytes are needed.

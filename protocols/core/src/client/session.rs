@@ -230,9 +230,11 @@ impl Client {
             Packet::Receive(_) | Packet::ReceiveLarge(_) | Packet::ReceiveContinuation(_) => {
                 Some(Incoming::Delivery(id, packet, frame.size()))
             }
-            Packet::DisconnectConsumer(_) | Packet::DisconnectConsumerKill(_) => {
+            Packet::DisconnectConsumer(closed) => {
+                self.closed_consumer = Some(closed.consumer_id);
                 Some(Incoming::ConsumerClosed)
             }
+            Packet::DisconnectConsumerKill(_) => Some(Incoming::ConsumerClosed),
             Packet::PacketsConfirmed(_) => None,
             reply => self.reply(id, Ok(reply), now),
         }

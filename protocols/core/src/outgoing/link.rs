@@ -36,6 +36,11 @@ pub(super) trait Job: Send + fmt::Debug {
         None
     }
 
+    /// Whether the other broker's bytes must stay unread until the next event.
+    fn must_wait(&self) -> bool {
+        false
+    }
+
     /// The connection ends, for whatever reason. This is the last call.
     fn end(&mut self, _: &mut Context<'_>) {}
 }
@@ -145,7 +150,9 @@ impl<J: Job> Connection for Link<J> {
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
         self.step(now, out, |job, cx| {
-            while let Some(incoming) = cx.client.next(now.monotonic, input).map_err(failed)? {
+            while !job.must_wait()
+                && let Some(incoming) = cx.client.next(now.monotonic, input).map_err(failed)?
+            {
                 job.incoming(incoming, cx)?;
             }
             Ok(())
@@ -177,7 +184,7 @@ impl<J: Job> Connection for Link<J> {
     }
 
     fn paused(&self) -> bool {
-        false
+        !self.has_ended && self.job.must_wait()
     }
 
     fn disconnected(&mut self, now: Now, out: &mut Outbound) -> bool {

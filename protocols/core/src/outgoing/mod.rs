@@ -3,6 +3,7 @@
 //!
 //! Each is a `Job` on a [`Client`], and the host runs it like the machine of an accepted connection.
 
+mod federation;
 mod forward;
 mod link;
 mod membership;
@@ -14,9 +15,11 @@ use std::sync::Arc;
 
 use hind_model::outgoing::{Dial, Forward, Task};
 use hind_model::protocol::{Connection, Embedding, Outbound};
+use hind_model::site::Wire;
 use hind_model::time::Now;
 
 use crate::client::{Client, Role};
+use federation::Federation;
 use forward::Forwarder;
 use link::Link;
 use membership::Membership;
@@ -54,12 +57,17 @@ pub fn connection(
 ) -> Box<dyn Connection> {
     let role = match &dial.task {
         Task::Forward(forward) if forward.cluster.is_none() => Role::Broker,
+        Task::Site(_) => Role::Broker,
         _ => Role::Member,
     };
-    let (timeouts, frame_bytes_max) = (dial.timeouts, options.frame_bytes_max);
+    let frame_bytes_max = match dial.task {
+        // A federation receives messages, like an acceptor.
+        Task::Site(_) => crate::Options::default().frame_bytes_max,
+        _ => options.frame_bytes_max,
+    };
     let client = Client::connect(
         role,
-        timeouts,
+        dial.timeouts,
         frame_bytes_max,
         now.monotonic,
         &mut out.bytes,
@@ -71,7 +79,12 @@ pub fn connection(
         Task::ScaleDown(task) => Box::new(Link::open(dial.id, client, now, out, |cx| {
             ScaleDown::start(dial, (**task).clone(), options, cx)
         })),
-        Task::Site(_) => unreachable!("the host runs AMQP for a broker connection"),
+        Task::Site(task) => match &task.connection.wire {
+            Wire::Core(stream) => Box::new(Link::open(dial.id, client, now, out, |_| {
+                Federation::new(dial, task, stream, now)
+            })),
+            Wire::Amqp => unreachable!("the host runs another machine for AMQP"),
+        },
         Task::Membership => Box::new(Link::open(dial.id, client, now, out, |cx| {
             Membership::start(&dial.credentials, options.reach.clone(), cx)
         })),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The packet of downstream federation, on channel 4. The layout is from Artemis's source; it was never recorded.
+//! The packet of downstream federation, on channel 4.
 
 use crate::codec::field::{Field, Reader, Writer, body};
 use crate::codec::{Malformed, TransportConfiguration};
@@ -8,6 +8,7 @@ const ADDRESS_POLICY: &str =
     "org.apache.activemq.artemis.core.config.federation.FederationAddressPolicyConfiguration";
 const QUEUE_POLICY: &str =
     "org.apache.activemq.artemis.core.config.federation.FederationQueuePolicyConfiguration";
+const POLICY_SET: &str = "org.apache.activemq.artemis.core.config.federation.FederationPolicySet";
 
 body! {
     /// Asks the receiver to connect back to the sender as its upstream and to federate what the policies match.
@@ -24,12 +25,13 @@ body! {
         stream: FederationStream,
     }
 
-    /// A user and a password.
-    Credentials {
-        /// The user name.
-        user: String,
-        /// The password.
-        password: String,
+    /// A named group of policies and further sets.
+    #[doc(hidden)]
+    PolicySet {
+        /// Its name.
+        name: String,
+        /// The names of its members.
+        references: Vec<String>,
     }
 
     /// A named transformer.
@@ -145,6 +147,31 @@ body! {
     }
 }
 
+/// A user and a password. Either is null on the wire if it is empty.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Credentials {
+    /// The user name.
+    pub user: String,
+    /// The password.
+    pub password: String,
+}
+
+impl Field for Credentials {
+    const LEAST: usize = 2;
+
+    fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let mut text = || from.read::<Option<String>>().map(Option::unwrap_or_default);
+        let (user, password) = (text()?, text()?);
+        Ok(Self { user, password })
+    }
+
+    fn write(&self, to: &mut Writer<'_>) {
+        for text in [&self.user, &self.password] {
+            (!text.is_empty()).then(|| text.clone()).write(to);
+        }
+    }
+}
+
 /// A federation policy. On the wire, the name of its Java class precedes it.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Policy {
@@ -152,15 +179,29 @@ pub enum Policy {
     Address(AddressPolicy),
     /// A policy for queues.
     Queue(QueuePolicy),
+    /// A group of policies.
+    #[doc(hidden)]
+    Set(PolicySet),
+}
+
+impl Policy {
+    pub(crate) fn name(&self) -> &str {
+        match self {
+            Self::Address(it) => &it.name,
+            Self::Queue(it) => &it.name,
+            Self::Set(it) => &it.name,
+        }
+    }
 }
 
 impl Field for Policy {
-    const LEAST: usize = QUEUE_POLICY.len();
+    const LEAST: usize = POLICY_SET.len();
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         match from.read::<String>()?.as_str() {
             ADDRESS_POLICY => from.read().map(Self::Address),
             QUEUE_POLICY => from.read().map(Self::Queue),
+            POLICY_SET => from.read().map(Self::Set),
             _ => Err(Malformed::Policy),
         }
     }
@@ -170,6 +211,10 @@ impl Field for Policy {
             Self::Address(policy) => {
                 ADDRESS_POLICY.to_owned().write(to);
                 policy.write(to);
+            }
+            Self::Set(set) => {
+                POLICY_SET.to_owned().write(to);
+                set.write(to);
             }
             Self::Queue(policy) => {
                 QUEUE_POLICY.to_owned().write(to);

@@ -38,9 +38,9 @@ use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::topology::ClusterTopology;
 use diverts::{DivertQuery, Diverts};
 use notifications::Notifications;
-use target::Identification;
 
 pub(super) use routes::Routes;
+pub(super) use target::Identification;
 pub(super) use transfer::Transfer;
 
 /// The job of [`Task::Forward`](hind_model::outgoing::Task::Forward).
@@ -226,7 +226,7 @@ impl Forwarder {
     }
 }
 
-fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Close {
+pub(super) fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Close {
     let text = refusal_text(exception);
     let codes = [code::SECURITY_EXCEPTION, code::CLUSTER_SECURITY_EXCEPTION];
     if codes.contains(&exception.code) {

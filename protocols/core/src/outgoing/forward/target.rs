@@ -12,7 +12,7 @@ use crate::outgoing::link::{Step, failed};
 
 /// Finds the node id of an Artemis broker in its initial topology, which does not mark the sender.
 #[derive(Debug, Default)]
-pub(super) struct Identification {
+pub(in crate::outgoing) struct Identification {
     /// The first node, while there is no second.
     only: Option<Arc<str>>,
     has_seen_node: bool,
