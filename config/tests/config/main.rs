@@ -8,6 +8,7 @@ mod damaged_small_files;
 mod differential;
 mod diverts;
 mod edit;
+mod federations;
 mod forwarding;
 mod limits;
 mod lock_coordinators;

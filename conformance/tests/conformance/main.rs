@@ -6,6 +6,7 @@ mod crash;
 mod forwarding;
 mod golden;
 mod simulation;
+mod sites;
 mod stomp;
 mod stomp_frames;
 

@@ -99,7 +99,7 @@ impl Consumer {
         upstream.request(number, &Packet::QueueQuery(QueueQuery { name }), cx);
         let size = window_size.filter(|it| *it != 0).unwrap_or(window::SIZE);
         Self {
-            destination: Destination::of(&link, upstream.task.wildcard),
+            destination: Destination::of(&link),
             link,
             window: Window::new(size),
             number,

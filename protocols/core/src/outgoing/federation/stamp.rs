@@ -28,7 +28,7 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    pub fn of(link: &Link, syntax: WildcardSyntax) -> Self {
+    pub fn of(link: &Link) -> Self {
         let address = &link.local.address;
         match &link.local.queue {
             Some(queue) => Self {
@@ -37,7 +37,7 @@ impl Destination {
             },
             None => Self {
                 name: Arc::clone(address),
-                wildcard: syntax.is_wildcard(address).then_some(syntax),
+                wildcard: link.wildcard,
             },
         }
     }

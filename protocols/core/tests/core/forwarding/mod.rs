@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machine of a bridge's connection, between a scripted target and a scripted engine.
 
+mod federation;
 mod opening;
 mod recorded;
 mod sending;
@@ -35,6 +36,11 @@ const SENDS: i64 = 10;
 const NOTIFICATIONS: i64 = 11;
 const TARGET_PORT: u16 = 61617;
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
+const TIMEOUTS: Timeouts = Timeouts {
+    check_period: Duration::from_secs(30),
+    connection_ttl: Some(Duration::from_secs(60)),
+    call_timeout: CALL_TIMEOUT,
+};
 
 /// A machine, and its first output until the driver's first call.
 #[derive(Debug)]
@@ -134,17 +140,17 @@ impl Bridge {
     }
 
     fn dial_address(address: &str, forward: Forward) -> Self {
+        Self::dial_task(address, &[], Task::Forward(Box::new(forward)))
+    }
+
+    fn dial_task(address: &str, parameters: &[(String, String)], task: Task) -> Self {
         let dial = Dial {
             id: OutgoingId::Engine(1),
             address: address.into(),
-            parameters: [].into(),
+            parameters: parameters.into(),
             credentials: Credentials::default(),
-            timeouts: Timeouts {
-                check_period: Duration::from_secs(30),
-                connection_ttl: Some(Duration::from_secs(60)),
-                call_timeout: CALL_TIMEOUT,
-            },
-            task: Task::Forward(Box::new(forward)),
+            timeouts: TIMEOUTS,
+            task,
         };
         let mut first = Outbound::default();
         let machine = outgoing::connection(&dial, &Options::default(), START, &mut first);
