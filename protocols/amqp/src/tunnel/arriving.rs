@@ -17,6 +17,8 @@ const SECTION_HEAD_MAX: usize = 32;
 #[derive(Debug)]
 pub(crate) struct Arriving {
     reader: Box<dyn TunnelReader>,
+    /// The length of the headers and properties, in bytes.
+    head_length: usize,
     /// The bytes of the current section that are outstanding.
     left: u64,
     /// The bytes that have arrived after that section.
@@ -58,6 +60,7 @@ impl Arriving {
         address(reader.head(), target)?;
         Ok(Self {
             reader,
+            head_length: head.len(),
             left: 0,
             between: BytesMut::new(),
             has_content: false,
@@ -100,9 +103,9 @@ impl Arriving {
         true
     }
 
-    /// The bytes that stay in memory until the message ends.
+    /// The bytes that stay in memory until the message ends. It is never 0, by which the connection knows that it may have to wait.
     pub fn held(&self) -> usize {
-        self.between.len()
+        self.head_length + self.between.len()
     }
 
     /// Whether the last section is complete, and nothing but a footer follows it.
