@@ -7,7 +7,7 @@ use crate::error::Effective;
 use crate::settings::Settings;
 
 /// The elements that always apply without a restart.
-const RELOADABLE: [&str; 7] = [
+const RELOADABLE: [&str; 8] = [
     "address-settings",
     "addresses",
     "bridges",

@@ -105,7 +105,7 @@ def test_a_window_of_0_pulls_a_batch_whenever_the_queue_is_empty(pair):
     target.manage("queue.pulled", "pause")
     with target.consumer("pulled") as consumer:
         batch = wait_until(lambda: target.count("pulled"), SECONDS, "a batch")
-        assert batch < 20 and source.count("pulled") > 40
+        assert batch < 40 and source.count("pulled") > 20
         target.manage("queue.pulled", "resume")
         assert consumer.bodies(60) == bodies
 

@@ -11,6 +11,13 @@ subject! {
         meaning: "An AMQP broker connection cannot connect or log in. It retries, and logs each reason once.";
     CONNECTED = AMQ111003, Info,
         meaning: "An AMQP broker connection is connected.";
+    DOWNSTREAM_UNAUTHORIZED = AMQ224159, Warn,
+        meaning: "Another broker has asked this one to be its downstream, and its user may not. The connection is closed.",
+        action: "If the request is wanted, add a role of that user to `downstream-authorization`.";
+    DOWNSTREAM_DEPLOYED = AMQ224160, Info,
+        meaning: "Another broker has made this one the downstream of a Core federation. This one connects back to it.";
+    DOWNSTREAM_UNDEPLOYED = AMQ224161, Info,
+        meaning: "The connection that has asked for a downstream is closed, and the downstream ends with it.";
     LOST = HIND5701, Warn,
         meaning: "A connection to another site has broken. Unconfirmed messages are sent again after it reconnects.",
         action: "If it does not reconnect, check the other broker and the network.";
@@ -29,13 +36,6 @@ subject! {
     CORE_GIVEN_UP = HIND5706, Warn,
         meaning: "A Core federation has used up its attempts to connect.",
         action: "Remove the cause, and call `startBrokerConnection`.";
-    DOWNSTREAM_UNAUTHORIZED = AMQ224159, Warn,
-        meaning: "Another broker has asked this one to be its downstream, and its user may not. The connection is closed.",
-        action: "If the request is wanted, add a role of that user to `downstream-authorization`.";
-    DOWNSTREAM_DEPLOYED = AMQ224160, Info,
-        meaning: "Another broker has made this one the downstream of a Core federation. This one connects back to it.";
-    DOWNSTREAM_UNDEPLOYED = AMQ224161, Info,
-        meaning: "The connection that has asked for a downstream is closed, and the downstream ends with it.";
     TOO_MANY_DOWNSTREAMS = HIND5730, Warn,
         meaning: "Another broker has asked for a downstream beyond the limit. The connection is closed.",
         action: "Configure that federation here as an `<upstream>`.";
