@@ -11,7 +11,7 @@ import threading
 from pathlib import Path
 
 from sites.linked import HEADERS, PLAIN_INSTANCE, SECONDS, Site, addresses, connected
-from support.broker import PASSWORD, USER, Broker, acceptor_parameters, changes, core_settings, wait_until
+from support.broker import PASSWORD, USER, Broker, acceptor_parameters, core_settings, wait_until
 
 BRIDGE = '<bridge name="b"><bridge-to-queue name="p"><include address-match="#" queue-match="orders"/></bridge-to-queue></bridge>'
 FEDERATION = f"""<federation name="f" user="{USER}" password="{PASSWORD}">
