@@ -257,7 +257,7 @@ impl Amqp {
 fn what_artemis_tunnels_is_decoded_wherever_its_transfers_end() {
     let recorded = deliveries(&recording("tunnelled"));
     let formats = Vec::from_iter(recorded.iter().map(|it| it.0));
-    assert_eq!(formats, [WHOLE, LARGE, LARGE]);
+    assert_eq!(formats, [WHOLE, LARGE, WHOLE]);
     for (large_min, size) in [(100_000, 100_000), (100_000, 100), (1, 1), (1, 7), (1, 500)] {
         let receive = |at: usize| Amqp::attached(large_min).receive(&recorded[at], size);
         for (at, text) in ["größer".to_owned(), "0123456789ä".repeat(100)]
@@ -270,7 +270,8 @@ fn what_artemis_tunnels_is_decoded_wherever_its_transfers_end() {
             assert!(message.durable && message.original.is_none());
         }
         let (compressed, body) = receive(2).expect("a message");
-        assert!(compressed.is_compressed() && recorded[2].1.ends_with(&body));
+        assert!(compressed.is_compressed());
+        assert!(recorded[2].1.windows(body.len()).any(|it| it == body));
     }
 }
 

@@ -94,14 +94,8 @@ impl Session {
             }
         };
         if !transfer.more {
-            return self.single_transfer(
-                handle,
-                number,
-                transfer.settled,
-                transaction,
-                payload,
-                cx,
-            );
+            let is_settled = transfer.settled;
+            return self.single_transfer(handle, number, is_settled, transaction, payload, cx);
         }
         let mut share = cx.partial_budget.share();
         if !share.hold(payload.len(), cx.options.small_message_bytes_max) {
