@@ -11,7 +11,7 @@ use crate::source::{Source, identifier, is_name};
 use crate::tree::{File, live_sources};
 
 /// Buffers that every handler appends its output to. They have no invariant, so only their methods count.
-const OUTPUTS: &[&str] = &["engine::Turn"];
+const OUTPUTS: &[&str] = &["engine::Turn", "config::Findings"];
 
 /// The lines of each type outside test code.
 ///

@@ -24,26 +24,38 @@ pub(crate) enum TransactionStep {
     RolledBack(TransactionId),
 }
 
+/// Writes these lines. It is borrowed from the context for one call.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MessageAudit<'a> {
+    cx: &'a Context,
+}
+
 impl Context {
+    pub(crate) fn message_audit(&self) -> MessageAudit<'_> {
+        MessageAudit { cx: self }
+    }
+}
+
+impl MessageAudit<'_> {
     /// Audits a sent message, after it has got its id.
-    pub(crate) fn audit_sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
+    pub(crate) fn sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
         let what = || {
             let address = &message.address;
             let message = describe_message(message);
             format!("sent a message {message}, context: {address}, transaction: null")
         };
-        self.audit(LOGGER, 601_500, from, what, turn);
+        self.cx.audit(LOGGER, 601_500, from, what, turn);
     }
 
     /// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
-    pub(crate) fn audit_delivered(
+    pub(crate) fn delivered(
         &self,
         queue: QueueId,
         since: usize,
         packets: &[Guarded],
         turn: &mut Turn<'_>,
     ) {
-        let Some(queue) = self.state.queues.get(queue) else {
+        let Some(queue) = self.cx.state.queues.get(queue) else {
             return;
         };
         let what = |given: &Delivery| {
@@ -58,12 +70,12 @@ impl Context {
         let packets = packets.iter().map(|it| (it.to, what(&it.delivery)));
         let all: Vec<_> = given.chain(packets).collect();
         for (to, what) in all {
-            self.audit(LOGGER, 601_501, to, || what, turn);
+            self.cx.audit(LOGGER, 601_501, to, || what, turn);
         }
     }
 
     /// Audits acknowledgements. Call it before the messages are removed from the queue.
-    pub(crate) fn audit_acknowledged(
+    pub(crate) fn acknowledged(
         &self,
         from: ConnectionId,
         queue: QueueId,
@@ -72,12 +84,12 @@ impl Context {
     ) {
         for message in self.describe_entries(queue, messages) {
             let what = || format!("acknowledged message from {message}, transaction: null");
-            self.audit(LOGGER, 601_502, from, what, turn);
+            self.cx.audit(LOGGER, 601_502, from, what, turn);
         }
     }
 
     /// Audits a send or acknowledgement in a transaction.
-    pub(crate) fn audit_operation(
+    pub(crate) fn operation(
         &self,
         from: ConnectionId,
         operation: &Operation,
@@ -108,7 +120,7 @@ impl Context {
                     format!("rolled back transaction {id} involving {text}"),
                 ),
             };
-            self.audit(LOGGER, number, from, || what, turn);
+            self.cx.audit(LOGGER, number, from, || what, turn);
         }
     }
 
@@ -118,7 +130,7 @@ impl Context {
         queue: QueueId,
         messages: &[MessageId],
     ) -> impl Iterator<Item = String> {
-        let queue = self.state.queues.get(queue);
+        let queue = self.cx.state.queues.get(queue);
         messages.iter().filter_map(move |id| {
             let queue = queue?;
             let message = &queue.entry(*id)?.message;

@@ -42,7 +42,10 @@ pub(crate) fn try_settle(
         return Ok(());
     };
     if router.cx.settings.audit.message && settle.outcome == Outcome::Accepted {
-        router.cx.audit_acknowledged(from, queue, &messages, turn);
+        router
+            .cx
+            .message_audit()
+            .acknowledged(from, queue, &messages, turn);
     }
     let confirmed = settle.ticket.is_some();
     settle_messages(

@@ -102,7 +102,8 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let dispatched = queue.dispatch(turn.now.wall, limits, client_sessions, turn.events);
     cx.state.work.spend_each(1 + dispatched.examined);
     if cx.settings.audit.message {
-        cx.audit_delivered(id, before, &dispatched.packets, turn);
+        cx.message_audit()
+            .delivered(id, before, &dispatched.packets, turn);
     }
     let reported = cx.plugins.reports_deliveries();
     let reported = reported.then(|| deliveries(&turn.events[before..], &dispatched.packets));

@@ -238,7 +238,7 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.routing.has_retroactive_copies()),
         deadline: |engine, now| at_once(engine.routing.has_retroactive_copies(), now),
-        run: |engine, turn| router!(engine).copy_retroactive(turn),
+        run: |engine, turn| router!(engine).retroactive().copy(turn),
     },
     // The lists of all bindings for cluster members.
     Job {

@@ -64,7 +64,8 @@ fn end_packet(
         queue.entry(flight.message).is_some()
     });
     if cx.settings.audit.message {
-        cx.audit_acknowledged(from, flight.queue, &[flight.message], turn);
+        cx.message_audit()
+            .acknowledged(from, flight.queue, &[flight.message], turn);
     }
     let mut unit = Unit::new();
     if kept {

@@ -154,7 +154,7 @@ impl Router<'_> {
         if existing.is_none() {
             self.cx.mirrors.note_created(Subject::Address(id));
             report_address(self, &record, true, turn);
-            self.deploy_retroactive(id, turn);
+            self.retroactive().deploy(id, turn);
         }
         id
     }
@@ -274,7 +274,7 @@ impl Router<'_> {
             self.cx.state.put_queue(record, false);
         }
         self.cx.mirrors.note_created(Subject::Queue(id));
-        self.start_retroactive_copy(id, turn);
+        self.retroactive().start_copy(id, turn);
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
         self.cluster
@@ -387,7 +387,7 @@ impl Router<'_> {
         self.cx.commit(from, &unit, false, turn);
         self.cx.sites.note(Subject::Address(id));
         if let Some(record) = record {
-            self.undeploy_retroactive(&record.name, turn);
+            self.retroactive().undeploy(&record.name, turn);
             report_address(self, &record, false, turn);
             self.own
                 .advisories

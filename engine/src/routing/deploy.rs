@@ -158,7 +158,7 @@ impl Router<'_> {
                     self.cx.commit(None, &removed, false, turn);
                     report_address(self, &record, false, turn);
                     let address = record.name;
-                    self.undeploy_retroactive(&address, turn);
+                    self.retroactive().undeploy(&address, turn);
                     turn.notices.push(Notice::AddressUndeployed { address });
                 }
             }
@@ -203,7 +203,7 @@ impl Deployment {
         for divert in former.iter() {
             if let Some(id) = router.cx.state.addresses.id(&divert.deployment.address) {
                 router.cx.state.refresh_settings_of(id);
-                router.deploy_retroactive(id, turn);
+                router.retroactive().deploy(id, turn);
             }
         }
     }
@@ -274,7 +274,7 @@ impl Deployment {
             let undeploy = Step::Undeploy(ScanPosition::default());
             return self.undeploys.then_some(undeploy);
         };
-        router.deploy_retroactive(id, turn);
+        router.retroactive().deploy(id, turn);
         Some(Step::Retroactive(id))
     }
 }

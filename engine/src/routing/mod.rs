@@ -112,7 +112,7 @@ impl RoutingState {
         self.retroactive.pop_back_if(|it| it.queue == queue);
     }
 
-    /// Whether [`Router::copy_retroactive`] has work.
+    /// Whether [`retroactive::Retroactive::copy`] has work.
     pub(crate) fn has_retroactive_copies(&self) -> bool {
         !self.retroactive.is_empty()
     }
@@ -219,7 +219,7 @@ impl Router<'_> {
         let sync = self.cx.settings.sync_non_transactional;
         self.cx.commit(Some(from), &unit, sync, turn);
         if self.cx.settings.audit.message {
-            self.cx.audit_sent(from, &routed.message, turn);
+            self.cx.message_audit().sent(from, &routed.message, turn);
         }
         if is_fan_out {
             self.own

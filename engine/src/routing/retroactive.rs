@@ -64,10 +64,21 @@ impl Names {
     }
 }
 
-impl Router<'_> {
+/// Manages the retroactive addresses. It borrows the router for one call.
+pub(crate) struct Retroactive<'r, 'a> {
+    router: &'r mut Router<'a>,
+}
+
+impl<'a> Router<'a> {
+    pub(crate) fn retroactive(&mut self) -> Retroactive<'_, 'a> {
+        Retroactive { router: self }
+    }
+}
+
+impl Retroactive<'_, '_> {
     /// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
-    pub(crate) fn deploy_retroactive(&mut self, id: AddressId, turn: &mut Turn<'_>) {
-        let Some(address) = self.cx.state.addresses.get(id) else {
+    pub(crate) fn deploy(&mut self, id: AddressId, turn: &mut Turn<'_>) {
+        let Some(address) = self.router.cx.state.addresses.get(id) else {
             return;
         };
         let count = address.settings.retroactive_message_count;
@@ -75,11 +86,13 @@ impl Router<'_> {
         if count == 0 || name.starts_with(PREFIX) {
             return;
         }
-        let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
+        let names = Names::of(&name, self.router.cx.settings.wildcard.delimiter);
         let both = [RoutingType::Anycast, RoutingType::Multicast];
-        let address = self.ensure_address(None, &names.address, &both, false, turn);
-        self.own.configured.addresses.insert(address);
-        if let Some(address) = self.cx.state.addresses.get_mut(address) {
+        let address = self
+            .router
+            .ensure_address(None, &names.address, &both, false, turn);
+        self.router.own.configured.addresses.insert(address);
+        if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
             address.configured = true;
         }
         for routing in both {
@@ -95,7 +108,8 @@ impl Router<'_> {
             headers: Vec::new(),
             routing_name: None,
         };
-        self.own
+        self.router
+            .own
             .diverts
             .create(divert)
             .expect("an empty filter is valid");
@@ -115,18 +129,25 @@ impl Router<'_> {
             purge_on_no_consumers: Some(false),
             ..QueueOptionsOverrides::default()
         };
-        let id = match self.cx.state.queues.named(name).map(|queue| queue.id()) {
+        let id = match self
+            .router
+            .cx
+            .state
+            .queues
+            .named(name)
+            .map(|queue| queue.id())
+        {
             Some(id) => {
                 let update = QueueUpdate {
                     options,
                     ..QueueUpdate::default()
                 };
                 // The queue has no consumers, so the update cannot be refused.
-                let _ = update_queue(self.cx, id, update, turn);
+                let _ = update_queue(self.router.cx, id, update, turn);
                 id
             }
             None => {
-                let settings = State::merged_settings_of(&self.cx.settings, name);
+                let settings = State::merged_settings_of(&self.router.cx.settings, name);
                 let new = NewQueue {
                     name: name.clone(),
                     address,
@@ -137,49 +158,54 @@ impl Router<'_> {
                     durable: true,
                     auto_created: false,
                 };
-                self.create_queue(None, new, turn)
+                self.router.create_queue(None, new, turn)
             }
         };
-        self.own.configured.queues.insert(id);
-        if let Some(queue) = self.cx.state.queues.get_mut(id) {
+        self.router.own.configured.queues.insert(id);
+        if let Some(queue) = self.router.cx.state.queues.get_mut(id) {
             queue.set_configured(true);
         }
     }
 
     /// Starts to copy the messages of a retroactive address to a new queue.
-    pub(super) fn start_retroactive_copy(&mut self, id: QueueId, turn: &mut Turn<'_>) {
-        let Some(queue) = self.cx.state.queues.get(id) else {
+    pub(super) fn start_copy(&mut self, id: QueueId, turn: &mut Turn<'_>) {
+        let Some(queue) = self.router.cx.state.queues.get(id) else {
             return;
         };
         let (address, name) = (queue.address_id(), queue.address_name().clone());
-        let settings = self.cx.state.addresses.get(address);
+        let settings = self.router.cx.state.addresses.get(address);
         let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
         if !keeps || name.starts_with(PREFIX) {
             return;
         }
-        let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
-        let kept = self.cx.state.queues.named(names.queue(queue.routing()));
+        let names = Names::of(&name, self.router.cx.settings.wildcard.delimiter);
+        let kept = self
+            .router
+            .cx
+            .state
+            .queues
+            .named(names.queue(queue.routing()));
         let kept = kept.map_or_else(Vec::new, |kept| kept.sorted());
         if kept.is_empty() {
             return;
         }
         let messages = kept.iter().map(|(_, entry)| entry.message.clone());
         let messages = messages.collect();
-        self.own.retroactive.push_back(RetroactiveCopy {
+        self.router.own.retroactive.push_back(RetroactiveCopy {
             queue: id,
             messages,
         });
-        self.copy_retroactive(turn);
+        self.copy(turn);
     }
 
     /// Copies the next portion of retroactive messages to one queue, so that a long backlog does not stall the turn.
-    pub(crate) fn copy_retroactive(&mut self, turn: &mut Turn<'_>) {
-        let Some(mut kept) = self.own.retroactive.pop_front() else {
+    pub(crate) fn copy(&mut self, turn: &mut Turn<'_>) {
+        let Some(mut kept) = self.router.own.retroactive.pop_front() else {
             return;
         };
         let portion = kept.messages.len().min(PORTION);
         for message in kept.messages.drain(..portion) {
-            let Some(queue) = self.cx.state.queues.get(kept.queue) else {
+            let Some(queue) = self.router.cx.state.queues.get(kept.queue) else {
                 return;
             };
             let (address, message) = (queue.address_id(), as_sent(&message, queue.address_name()));
@@ -187,31 +213,40 @@ impl Router<'_> {
                 continue;
             }
             let queue = Some(kept.queue);
-            let routed = self.route_to(message.into(), Target { address, queue }, None, None, turn);
+            let routed =
+                self.router
+                    .route_to(message.into(), Target { address, queue }, None, None, turn);
             let mut unit = Unit::new();
             routed.records(&mut unit);
-            self.cx.commit(None, &unit, false, turn);
-            routed.enqueue(self.cx, self.pages, None, turn);
+            self.router.cx.commit(None, &unit, false, turn);
+            routed.enqueue(self.router.cx, self.router.pages, None, turn);
         }
         if !kept.messages.is_empty() {
-            self.own.retroactive.push_back(kept);
+            self.router.own.retroactive.push_back(kept);
         }
     }
 
     /// Deletes the internal resources of a deleted retroactive address.
-    pub(super) fn undeploy_retroactive(&mut self, address: &str, turn: &mut Turn<'_>) {
-        let names = Names::of(address, self.cx.settings.wildcard.delimiter);
-        if !self.own.diverts.destroy(&names.divert) {
+    pub(super) fn undeploy(&mut self, address: &str, turn: &mut Turn<'_>) {
+        let names = Names::of(address, self.router.cx.settings.wildcard.delimiter);
+        if !self.router.own.diverts.destroy(&names.divert) {
             return;
         }
         for queue in [names.anycast, names.multicast] {
-            if let Some(id) = self.cx.state.queues.named(&queue).map(|queue| queue.id()) {
-                self.delete_queue(None, id, turn);
+            if let Some(id) = self
+                .router
+                .cx
+                .state
+                .queues
+                .named(&queue)
+                .map(|queue| queue.id())
+            {
+                self.router.delete_queue(None, id, turn);
             }
         }
-        if let Some(id) = self.cx.state.addresses.id(&names.address) {
+        if let Some(id) = self.router.cx.state.addresses.id(&names.address) {
             let removed = Record::AddressRemoved(id);
-            self.cx.commit(None, &[removed], false, turn);
+            self.router.cx.commit(None, &[removed], false, turn);
         }
     }
 }

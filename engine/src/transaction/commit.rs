@@ -96,7 +96,10 @@ impl Transactions {
         open.operations.push(Operation::Send(send));
         if let Some(audited) = audited {
             let step = TransactionStep::Added(transaction);
-            router.cx.audit_operation(from, &audited, step, turn);
+            router
+                .cx
+                .message_audit()
+                .operation(from, &audited, step, turn);
         }
         if let Some(large) = body {
             router.cx.state.large.acquire(large.id);
@@ -138,7 +141,10 @@ impl Transactions {
         };
         if router.cx.settings.audit.message {
             let step = TransactionStep::Added(transaction);
-            router.cx.audit_operation(from, &operation, step, turn);
+            router
+                .cx
+                .message_audit()
+                .operation(from, &operation, step, turn);
         }
         self.reserve_operation(router.cx, from, transaction, 0)?
             .operations
@@ -231,7 +237,10 @@ impl Transactions {
                 if router.cx.settings.audit.message {
                     for operation in &transaction.operations {
                         let step = TransactionStep::RolledBack(id);
-                        router.cx.audit_operation(from, operation, step, turn);
+                        router
+                            .cx
+                            .message_audit()
+                            .operation(from, operation, step, turn);
                     }
                 }
                 undo_operations(router, Some(from), transaction.operations, turn);

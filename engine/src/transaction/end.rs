@@ -109,7 +109,7 @@ pub(super) fn apply_operations(
                 let one = router.route(send.message, target, send.routing, from, turn);
                 one.records(&mut unit);
                 if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    router.cx.audit_sent(from, &one.message, turn);
+                    router.cx.message_audit().sent(from, &one.message, turn);
                 }
                 routed.push(one);
             }
@@ -119,7 +119,10 @@ pub(super) fn apply_operations(
                 outcome: Outcome::Accepted,
             } => {
                 if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    router.cx.audit_acknowledged(from, queue, &messages, turn);
+                    router
+                        .cx
+                        .message_audit()
+                        .acknowledged(from, queue, &messages, turn);
                 }
                 let why = Departure::Acknowledged;
                 for message in messages {

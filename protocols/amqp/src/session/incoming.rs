@@ -63,15 +63,7 @@ impl Session {
         let (relayed, is_tunnelled) = (receiver.relayed, receiver.tunnelled().is_some());
         let number = transfer.delivery_id.unwrap_or(0);
         if !self.incoming.may_follow(number) {
-            let detail =
-                format!("delivery-id {number} is not higher than that of the previous delivery");
-            let clause = "AMQP 2.7.5 delivery-id";
-            return Err(Fault::violation(
-                Scope::Session,
-                condition::INVALID_FIELD,
-                clause,
-                detail,
-            ));
+            return Err(out_of_order(number));
         }
         if transfer.resume {
             return self.resume(handle, number, transfer, cx);
@@ -481,6 +473,12 @@ impl Session {
             }
         }
     }
+}
+
+fn out_of_order(number: u32) -> Fault {
+    let detail = format!("delivery-id {number} is not higher than that of the previous delivery");
+    let clause = "AMQP 2.7.5 delivery-id";
+    Fault::violation(Scope::Session, condition::INVALID_FIELD, clause, detail)
 }
 
 fn too_long(handle: u32) -> Fault {
