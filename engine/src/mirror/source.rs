@@ -11,7 +11,7 @@ use hind_model::site::mirror::queue_name;
 use hind_model::time::Instant;
 
 use super::backlog::Backlog;
-use super::log;
+use super::{TARGET, log};
 use crate::context::Context;
 use crate::context::mirrors::{MirrorWriter, Source};
 use crate::context::site_watch::Subject;
@@ -32,6 +32,9 @@ const START: (AddressId, MessageId) = (AddressId(0), MessageId(0));
 pub(super) struct Jobs {
     /// The last address or queue that was announced, while others are still to come.
     pub announced: Option<Subject>,
+    /// It announces no queues but those of the configuration. The other half of a dual mirror may have deleted one meanwhile,
+    /// and would get it back.
+    is_resumed: bool,
     pub backlog: Backlog,
 }
 
@@ -51,9 +54,10 @@ impl Jobs {
             .cluster_entries()
             .of(Table::Mirrors)
             .get(&format!("{KEY}{name}"));
-        let stored = stored
-            .filter(|_| !is_lost)
-            .map(|it| parse_progress(&it.value));
+        let stored = stored.filter(|_| !is_lost);
+        let is_resumed = stored.is_some_and(|it| *it.value == completion(settings))
+            && (state.cluster_entries().of(Table::Mirrors).get(TARGET)).is_some();
+        let stored = stored.map(|it| parse_progress(&it.value));
         let backlog = stored.unwrap_or(Some(START));
         // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
         let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
@@ -84,6 +88,7 @@ impl Jobs {
             Self::ensure_queue(router, &queue, settings.durable, turn);
         Self {
             announced: Some(Subject::Address(AddressId(0))),
+            is_resumed,
             backlog: Backlog::default(),
         }
     }
@@ -118,10 +123,27 @@ impl Jobs {
         while let Some(last) = self.announced.filter(|_| !cx.is_exhausted()) {
             cx.spend(1);
             self.announced = last.next(&cx.state);
-            self.announced
-                .into_iter()
-                .for_each(|it| cx.for_mirrors().announce((index, None), it, turn));
+            match self.announced {
+                Some(Subject::Queue(id))
+                    if self.is_resumed
+                        && !cx.state.queues.get(id).is_some_and(|it| it.is_configured()) => {}
+                Some(subject) => cx.for_mirrors().announce((index, None), subject, turn),
+                None if self.is_resumed || cx.mirrors.sources[index].backlog.is_some() => {}
+                None => {
+                    let record = cx.for_mirrors().progress_record(index, turn);
+                    cx.commit(None, &[record], true, turn);
+                }
+            }
         }
+    }
+}
+
+/// The progress of a mirror that has sent its backlog: which queues it has announced.
+fn completion(settings: &Mirror) -> String {
+    match (settings.queue_creation, &*settings.address_filter) {
+        (true, "") => String::new(),
+        (true, filter) => format!("for {filter}"),
+        (false, _) => "without queues".to_owned(),
     }
 }
 
@@ -165,11 +187,12 @@ impl MirrorWriter<'_> {
         let cx = &mut *self.cx;
         let source = &cx.mirrors.sources[index];
         let key = format!("{KEY}{}", source.name).into();
-        let value = source
-            .backlog
-            .map(|(address, message)| format!("{} {}", address.0, message.0));
+        let value = match source.backlog {
+            Some((address, message)) => format!("{} {}", address.0, message.0),
+            None => completion(&source.settings),
+        };
         cx.for_mirrors()
-            .entry_record(Table::Mirrors, key, &value.unwrap_or_default(), turn)
+            .entry_record(Table::Mirrors, key, &value, turn)
     }
 
     /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.

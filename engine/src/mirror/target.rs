@@ -17,9 +17,13 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
 use super::Applied;
 use super::removal::take_early;
+use crate::context::Context;
 use crate::context::own_address::is_announced;
+use crate::context::site_watch::Subject;
 use crate::management::QueueConfiguration;
+use crate::queue::Queue;
 use crate::routed::Chosen;
+use crate::routing::auto_delete::is_auto_delete;
 use crate::routing::bindings::{NewQueue, check_new_binding};
 use crate::routing::mirror::choose_locally;
 use crate::routing::note_unrouted;
@@ -175,8 +179,14 @@ impl Applied<'_> {
                         .queues
                         .first()
                         .and_then(|it| self.router.cx.state.queues.named(it));
-                    if let Some(queue) = queue.filter(|it| self.router.cx.is_mirrored(it)) {
-                        self.router.delete_queue(Some(from), queue.id(), turn);
+                    let queue = queue.filter(|it| self.router.cx.is_mirrored(it));
+                    match queue.map(|it| (it.id(), is_in_use(self.router.cx, it))) {
+                        Some((id, true)) => {
+                            let mirrors = &mut self.router.cx.mirrors;
+                            mirrors.created.push_back((Subject::Queue(id), None));
+                        }
+                        Some((id, false)) => self.router.delete_queue(Some(from), id, turn),
+                        None => {}
                     }
                 }
                 _ => self.change_address(from, (event.action, body), turn)?,
@@ -202,7 +212,10 @@ impl Applied<'_> {
             return Ok(());
         }
         match (action, self.router.cx.state.addresses.id(name)) {
-            (Action::DeleteAddress, Some(id)) if self.router.cx.is_mirrored_address(id) => {
+            (Action::DeleteAddress, Some(id))
+                if self.router.cx.is_mirrored_address(id)
+                    && !has_queue_in_use(self.router.cx, id) =>
+            {
                 self.deletions
                     .delete_address_and_queues(&mut self.router, from, id, turn);
             }
@@ -264,4 +277,25 @@ impl Applied<'_> {
         self.router.create_queue(None, new, turn);
         Ok(())
     }
+}
+
+/// Whether clients of this half of a dual mirror use a queue that the other half may have deleted as unused. It is then kept,
+/// and announced again.
+fn is_in_use(cx: &Context, queue: &Queue) -> bool {
+    let oldest = queue.entries().next();
+    let has_own_message = oldest.is_some_and(|(_, it)| MirrorId::of(&it.message).is_none());
+    cx.mirrors.is_on()
+        && is_auto_delete(&cx.state, queue)
+        && (has_own_message || !queue.has_no_consumers())
+}
+
+fn has_queue_in_use(cx: &Context, address: AddressId) -> bool {
+    let ids = cx
+        .state
+        .addresses
+        .get(address)
+        .into_iter()
+        .flat_map(|it| &it.queues);
+    ids.filter_map(|id| cx.state.queues.get(*id))
+        .any(|it| is_in_use(cx, it))
 }

@@ -36,14 +36,9 @@ impl Router<'_> {
             position = next_binding(&mut self.cx.state, position)?;
             match position {
                 ScanPosition::AfterQueue(id) => {
-                    // The source of a one-way mirror would not know, and its next messages would find no queue.
-                    let is_source = self.cx.mirrors.is_on();
-                    let queue = self
-                        .cx
-                        .state
-                        .queues
-                        .get(id)
-                        .filter(|it| is_source || !it.has_had_mirrored());
+                    // The next messages of a mirror's source would find no queue.
+                    let queue = self.cx.state.queues.get(id);
+                    let queue = queue.filter(|it| !it.has_had_mirrored());
                     if queue.is_some_and(|queue| queue_is_unused(&self.cx.state, queue, wall)) {
                         self.delete_queue(None, id, turn);
                     }

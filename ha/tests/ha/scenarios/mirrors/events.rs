@@ -95,6 +95,31 @@ fn dual_mirrors_exchange_messages_and_acknowledgements_without_reflecting_them()
 }
 
 #[test]
+fn a_restarted_half_of_a_dual_mirror_announces_its_queues_only_for_a_new_filter() {
+    let [mut one, mut other] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
+    let has = |site: &mut Broker, queue| site.node.engine().state().queues.named(queue).is_some();
+    one.create_queue_on("subscription", "prices", "MULTICAST");
+    one.mirror_to(&mut other);
+    other.mirror_to(&mut one);
+    assert!(has(&mut other, "subscription"));
+    one.result("broker", "destroyQueue", r#"["subscription"]"#);
+    other.restart();
+    other.mirror_to(&mut one);
+    assert!(!has(&mut one, "subscription"));
+
+    other.create_queue_on("replies.kept", "replies.kept", "ANYCAST");
+    other.mirror_to(&mut one);
+    assert!(!has(&mut one, "replies.kept"));
+    other.sites = sites(Mirror {
+        address_filter: "replies.kept".into(),
+        ..mirror()
+    });
+    other.restart();
+    other.mirror_to(&mut one);
+    assert!(has(&mut one, "replies.kept"));
+}
+
+#[test]
 fn a_site_passes_events_on_only_while_it_holds_its_lock() {
     let [mut first, mut second] = [1, 2].map(|it| site(it, &Default::default(), Some(mirror())));
     let mut third = site(3, &Default::default(), None);
@@ -298,6 +323,25 @@ fn a_queue_that_a_consumer_of_the_target_has_emptied_stays_for_the_next_messages
         assert_eq!(target.consume_all("orders"), numbered([number]));
         target.pass(60_000);
     }
+}
+
+#[test]
+fn half_of_a_dual_mirror_keeps_a_queue_in_use_that_the_other_half_has_deleted_as_unused() {
+    let of_all = AddressSettingsOverrides {
+        auto_delete_queues: Some(true),
+        ..Default::default()
+    };
+    let [mut one, mut other] = [1, 2].map(|it| site(it, &of_all, Some(mirror())));
+    one.send_many(1, "orders", 0..1);
+    assert_eq!(one.consume_all("orders"), numbered([0]));
+    one.mirror_to(&mut other);
+    one.pass(60_000);
+    assert!(one.node.engine().state().queues.named("orders").is_none());
+    other.send_many(1, "orders", 1..2);
+    one.mirror_to(&mut other);
+    other.mirror_to(&mut one);
+    assert!(one.node.engine().state().queues.named("orders").is_some());
+    assert_eq!(other.consume_all("orders"), numbered([1]));
 }
 
 #[test]
