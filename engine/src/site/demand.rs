@@ -77,10 +77,8 @@ impl Demand<'_> {
         let name = &**queue.name();
         let own_bridge = name.strip_prefix("amqp-bridge-");
         let own_bridge = own_bridge.and_then(|it| it.strip_prefix(&*self.policy.group));
-        let puller = name.strip_prefix("federation.");
-        let puller = puller.and_then(|it| it.rsplit_once(".node."));
         own_bridge.is_some_and(|it| it.starts_with("-policy-"))
-            || puller.is_some_and(|(_, node)| Some(node) == self.node)
+            || pullers(name).any(|it| self.node.is_some_and(|node| it.starts_with(node)))
     }
 
     fn of_address(&self, name: &Arc<str>) -> Option<Wanted> {
@@ -114,6 +112,11 @@ impl Demand<'_> {
             let is_wildcard = policy.kind != PolicyKind::CoreFederation
                 && self.cx.settings.wildcard.is_wildcard(address);
             if has_filter || is_wildcard {
+                // Each path through a mesh of sites would have a link.
+                let hops = pullers(queue.name()).count() as u32;
+                if policy.max_hops.is_some_and(|max| hops >= max.max(2)) {
+                    return 1;
+                }
                 link.local.queue = Some(Arc::clone(queue.name()));
             }
             wanted.push(link);
@@ -187,4 +190,11 @@ impl Demand<'_> {
             priority: (!policy.tuning.omits_priority).then(|| policy.priority.unwrap_or(adjusted)),
         }
     }
+}
+
+/// For a queue that collects messages for another site's federation: a text for each site that they pass, which begins with its
+/// node id. The name of such a queue may include that of the queue which it feeds.
+fn pullers(queue: &str) -> impl Iterator<Item = &str> {
+    let name = queue.strip_prefix("federation.").unwrap_or_default();
+    name.split(".node.").skip(1)
 }

@@ -11,6 +11,7 @@ use hind_model::command::{
 };
 use hind_model::event::{Delivery, Event, Refusal};
 use hind_model::id::{ConnectionId, DeliveryId, DownloadId, Ticket};
+use hind_model::message::Value;
 
 use super::hosts::Hosts;
 use super::model::{self, Arrival, Model};
@@ -231,7 +232,7 @@ impl Consumer {
         let is_first = model.deliver(arrival)?;
         let sent = &model.messages[uid];
         if message.durable != sent.is_durable
-            || message.properties.text("colour") != Some(sent.colour)
+            || message.carries("colour") != Some(Value::Text(sent.colour))
             || self.colour.is_some_and(|it| it != sent.colour)
         {
             let what = format!("arrived as {message:?}");

@@ -237,12 +237,20 @@ pub(super) fn is_federated_everywhere(hosts: &Hosts, place: &Place) -> bool {
     let Some((owner, broker)) = place.node.and_then(|it| Some((it, hosts.node(it)?))) else {
         return false;
     };
+    // Over AMQP, each queue of a wildcard address has a link of its own.
+    let over_core = matches!(
+        hosts.layout.sites,
+        Some(Sites::Federated {
+            over_core: true,
+            ..
+        })
+    );
     let is_for_it = |name: &str| {
         let is_for_site = name.ends_with(view::node_id(broker))
             || name.starts_with(&format!("federated.site{owner}."));
         is_for_site
             && name.contains(place.address)
-            && (place.address == place.source || name.contains(&*place.queue))
+            && (over_core || place.address == place.source || name.contains(&*place.queue))
     };
     let collects = |broker: &Node| {
         broker.engine().gate().durable() == broker.storage().appended()
