@@ -334,26 +334,27 @@ fn reports(cause: &str, stage: Stage, is_of_link: bool, dice: &mut crate::Dice) 
     Vec::from_iter(asked_nodes.map(|node| nodes.inquire(node, "explainQueue", asked)))
 }
 
-/// A backup that has begun to hand over to its primary.
+/// A backup that has begun to hand over to its primary, which has not stored the last message yet.
 fn failing_back() -> Broker {
     let mut pair = Pair::with(|is_primary| {
         let mut settings = pairs::settings(is_primary);
-        settings
-            .pair
-            .iter_mut()
-            .for_each(|it| it.allow_failback = true);
+        if let Some(pair) = &mut settings.pair {
+            pair.allow_failback = true;
+        }
         settings
     });
+    pair.pass(500);
     pair.kill(0);
-    pair.pass(10_000);
+    pair.brokers[1].connect(1, "a");
     pair.brokers[0].crash_and_come_up();
     pair.revive(0);
-    for side in [0, 1].repeat(100) {
-        for request in std::mem::take(&mut pair.brokers[side].peers) {
-            pair.carry(side, request);
-        }
+    for side in [1, 0].repeat(100) {
         if !pair.brokers[1].node.is_running_jobs() {
             break;
+        }
+        pair.brokers[1].send(1, message("other", "x"), Some(Anycast));
+        for request in std::mem::take(&mut pair.brokers[side].peers) {
+            pair.carry(side, request);
         }
     }
     let [_, backup] = pair.brokers;
