@@ -206,6 +206,10 @@ impl Router<'_> {
         let retained = send.retain.then(|| message.clone());
         let can_wait = self.own.fan_outs.has_matches();
         let mut routed = self.route(message, target, send.routing, Some(from), turn);
+        if routed.duplicate.is_some() && target.queue.is_some() && self.cx.is_site(from, session) {
+            // The copy for the other queues of the address may still come over another link.
+            routed.duplicate = None;
+        }
         let is_fan_out = can_wait && is_wide(&self.cx.state, &routed);
         if is_fan_out {
             self.cx
