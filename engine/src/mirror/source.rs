@@ -55,7 +55,8 @@ impl Jobs {
             .of(Table::Mirrors)
             .get(&format!("{KEY}{name}"));
         let stored = stored.filter(|_| !is_lost);
-        let is_resumed = stored.is_some_and(|it| *it.value == completion(settings))
+        let is_resumed = settings.durable
+            && stored.is_some_and(|it| *it.value == completion(settings))
             && (state.cluster_entries().of(Table::Mirrors).get(TARGET)).is_some();
         let stored = stored.map(|it| parse_progress(&it.value));
         let backlog = stored.unwrap_or(Some(START));

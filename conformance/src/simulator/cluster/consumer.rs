@@ -97,9 +97,10 @@ impl Consumer {
             Some(_) if is_roaming => {
                 self.disconnect(hosts);
                 let place = &mut model.places[self.place];
-                let is_on_one_node = place.is_subscription() && place.node != hosts.layout.leaver
- // A federated address is linked for all of its queues, so no queue can be promised the link of one that is being deleted.
- && !matches!(hosts.layout.sites, Some(Sites::Federated { .. }));
+                // The queues of a federated address share a link, which may end with a deleted one.
+                let is_federated = matches!(hosts.layout.sites, Some(Sites::Federated { .. }));
+                let is_on_one_node =
+                    place.is_subscription() && place.node != hosts.layout.leaver && !is_federated;
                 if is_on_one_node && place.stage == Stage::Known && hosts.random.chance(8) {
                     place.stage = Stage::Deleting;
                 }

@@ -190,6 +190,13 @@ impl Run {
                 .or_else(|| sites::unequal_mirror(hosts, &run.model.places))
         })?;
         self.hosts.counters.hit("check.mirrors_equal");
+        // A queue whose creation was not confirmed must be drained too.
+        let source = self.hosts.node(0).map(|it| it.engine().state());
+        for place in (self.model.places.iter_mut()).filter(|it| it.stage == Stage::Planned) {
+            if source.is_some_and(|it| it.queues.named(&place.queue).is_some()) {
+                place.stage = Stage::Created;
+            }
+        }
         Ok(())
     }
 
