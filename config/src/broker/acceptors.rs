@@ -242,7 +242,7 @@ fn acceptor(
     })
 }
 
-/// Drops the SASL mechanisms that Hind lacks. If that leaves none, nobody could log in over AMQP, which is an error.
+/// Drops the SASL mechanisms that Hind lacks. If that leaves none, no client could log in over AMQP, which is an error.
 pub(crate) fn keep_supported_mechanisms(uri: &mut Uri, subject: &str, findings: &mut Findings) {
     const NAME: &str = "saslMechanisms";
     let Some(parameter) = uri.parameters.iter_mut().find(|it| it.name == NAME) else {
