@@ -9,7 +9,7 @@ use hind_amqp::codec::{
 };
 
 /// Types by their descriptors, with the names of their fields.
-const TYPES: [(u64, &str, &str); 26] = [
+const TYPES: [(u64, &str, &str); 27] = [
     (
         0x10,
         "open",
@@ -72,6 +72,7 @@ const TYPES: [(u64, &str, &str); 26] = [
     (0x33, "declared", "txn-id"),
     (0x34, "transactional", "txn-id outcome"),
     (0x40, "sasl-mechanisms", "sasl-server-mechanisms"),
+    (0x41, "sasl-init", "mechanism initial-response hostname"),
     (0x42, "sasl-challenge", "challenge"),
     (0x44, "sasl-outcome", "code additional-data"),
     (ERROR, "error", "condition description info"),
