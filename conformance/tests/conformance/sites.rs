@@ -265,7 +265,8 @@ fn what_artemis_tunnels_is_decoded_wherever_its_transfers_end() {
             .enumerate()
         {
             let (message, body) = receive(at).expect("a message");
-            assert_eq!((message.kind, &body[..]), (Kind::Text, text.as_bytes()));
+            // Artemis makes a bytes message of a STOMP frame with a `content-length`.
+            assert_eq!((message.kind, &body[..]), (Kind::Bytes, text.as_bytes()));
             assert_eq!(message.properties.text("colour"), Some("red"));
             assert!(message.durable && message.original.is_none());
         }
