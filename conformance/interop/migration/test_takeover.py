@@ -17,7 +17,7 @@ from support.paho import Refused as MqttRefused
 from support.paths import TLS_SAMPLES
 from support.stomp_py import Client, Refused
 
-SECURE = 7  # how far the acceptor of TLS is from the port of Core
+SECURE = 7  # the number of the further port with TLS
 USERS = {USER: PASSWORD, "ann": "of-ann", "joe": "of-joe", "eve": "of-eve", "nobody": "x"}
 ROLES = "ops = ann,eve\nguests = joe,eve\n"
 SETTINGS = """<security-settings>
@@ -49,7 +49,7 @@ class Instance(Broker):
         xml = etc / "broker.xml"
         text = xml.read_text(encoding="utf-8").replace("<security-settings>", SETTINGS.format(ops=granted("ops"), mapped=granted("mapped")), 1)
         text = text.replace("</security-settings>", MAPPING, 1)
-        door = (f'<acceptor name="secure">tcp://127.0.0.1:{self.port("core") + SECURE}?sslEnabled=true;keyStorePath=server.jks;'
+        door = (f'<acceptor name="secure">tcp://127.0.0.1:{self.further_port(SECURE)}?sslEnabled=true;keyStorePath=server.jks;'
                 "keyStorePassword=store-secret;keyPassword=key-secret</acceptor>")
         xml.write_text(text.replace("<acceptors>", f"<acceptors>{door}", 1), encoding="utf-8")
 
@@ -103,7 +103,7 @@ def answers(broker):
         found |= {(user, address, act): answer for act, answer in attempts(broker, user, address).items()}
     tls = {"ca_certs": str(TLS_SAMPLES / "server-certificate.pem")}
     for user in USERS:
-        found[user, "ops.one", "TLS"] = stomp(broker.port("core") + SECURE, user, lambda client: client.send("ops.one", "x"), tls=tls)
+        found[user, "ops.one", "TLS"] = stomp(broker.further_port(SECURE), user, lambda client: client.send("ops.one", "x"), tls=tls)
     return found
 
 

@@ -20,7 +20,7 @@ from support.stomp_py import Client, Refused
 
 METHOD, DATA = 0x15, 0x16
 CONTINUE, NOT_AUTHORIZED, BAD_METHOD, QUOTA = 0x18, 0x87, 0x8C, 0x97
-GUESTS = 3  # how far the acceptor that lets guests in is from the port of Core
+GUESTS = 3  # the number of the further port that lets guests in
 PROVED, UNPROVABLE = 4, 5  # the same of one whose realm lets in only who has proved his password, and of one that knows nobody who could
 DOMAIN = """
 proofs {
@@ -68,7 +68,7 @@ class Guarded(Broker):
         doors = [("guests", GUESTS, "securityDomain=guests"),
                  ("proved", PROVED, "securityDomain=proved;saslMechanisms=SCRAM-SHA-512,PLAIN;saslLoginConfigScope=proofs"),
                  ("unprovable", UNPROVABLE, "saslMechanisms=SCRAM-SHA-512;saslLoginConfigScope=guests")]
-        door = "".join(f'<acceptor name="{name}">tcp://127.0.0.1:{self.port("core") + far}?protocols=AMQP;{says}</acceptor>'
+        door = "".join(f'<acceptor name="{name}">tcp://127.0.0.1:{self.further_port(far)}?protocols=AMQP;{says}</acceptor>'
                        for name, far, says in doors)
         changed = xml.read_text(encoding="utf-8").replace("<acceptors>", f"{LIMITS}<acceptors>{door}", 1)
         changed = changed.replace("protocols=MQTT", "protocols=MQTT;securityDomain=proofs", 1)
@@ -142,7 +142,7 @@ def test_amqp_scram(broker):
     """SCRAM over AMQP: whoever sends his password, or says nothing of himself, stays out."""
     assert not is_let_in(broker, user="ann", password="of-ann")
     assert not is_let_in(broker, user=None, password=None, allowed_mechs="ANONYMOUS")
-    assert not is_let_in(broker, port=broker.port("core") + PROVED, user=USER, password=PASSWORD)
+    assert not is_let_in(broker, port=broker.further_port(PROVED), user=USER, password=PASSWORD)
     warned = [line for line in broker.log_text().splitlines() if "does not offer SCRAM" in line]
     assert len(warned) == 1 and "acceptor unprovable" in warned[0], warned
 
@@ -151,7 +151,7 @@ def test_amqp_scram(broker):
 def test_jms_scram(broker):
     """SCRAM over AMQP with Qpid's JMS client."""
     with Attempts() as attempt:
-        assert attempt(f"amqp://127.0.0.1:{broker.port('core') + PROVED}", "echo", "proved.there", "ann", "of-ann") == "done"
+        assert attempt(f"amqp://127.0.0.1:{broker.further_port(PROVED)}", "echo", "proved.there", "ann", "of-ann") == "done"
         for method in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
             url = f"amqp://127.0.0.1:{broker.port('amqp')}?amqp.saslMechanisms={method}"
             for user in ("ann", "joe"):
@@ -165,7 +165,7 @@ def test_guests(broker):
     """AMQP with a password and without: a guest gets in only where guests do."""
     anonymous = {"user": None, "password": None, "allowed_mechs": "ANONYMOUS"}
     wrong = {"user": USER, "password": "guess"}
-    shared, open_ = broker.port("core"), broker.port("core") + GUESTS
+    shared, open_ = broker.port("core"), broker.further_port(GUESTS)
     assert is_let_in(broker, port=shared) and is_let_in(broker, port=open_)
     assert not is_let_in(broker, port=shared, **wrong) and not is_let_in(broker, port=shared, **anonymous)
     with RawAmqp(shared) as bare:

@@ -18,7 +18,7 @@ from support.stomp_py import Client
 pytestmark = pytest.mark.needs("haproxy")
 
 QUEUE = Capability("queue")
-# How far each is from the port of Core: the acceptors, and the proxy's doors with the acceptor behind each.
+# The numbers of further ports: the acceptors, and the proxy's doors with the acceptor behind each.
 PLAIN, SECURED = 3, 4
 DOORS = {"V1": (5, PLAIN, "send-proxy"), "V2": (6, PLAIN, "send-proxy-v2"), "TLS": (7, SECURED, "send-proxy-v2")}
 PROXY = "127.0.0.2"  # where the broker sees the proxy's connections come from
@@ -57,7 +57,7 @@ class Proxied(Broker):
         super().end()
 
     def near(self, far):
-        return super().port("core") + far
+        return self.further_port(far)
 
     def port(self, name):
         return self.near(DOORS[name][0]) if name in DOORS else super().port(name)

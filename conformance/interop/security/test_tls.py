@@ -30,7 +30,7 @@ pytestmark = pytest.mark.step(seconds=90)
 
 STRANGERS_KIB_MAX = 8 * 1024  # resident memory that 20,000 strangers may leave behind
 QUEUE = Capability("queue")
-# Name → what its URI says, whom its certificate is from, and how far it is from the port of Core.
+# Name → what its URI says, whom its certificate is from, and the number of its further port.
 ACCEPTORS = {
     "jks": (f"keyStorePath=server.jks;{STORE};keyPassword=key-secret", None, 3),
     "pkcs12": (f"keyStorePath=server.p12;{STORE};sslAutoReload=true", SERVER, 4),
@@ -79,7 +79,7 @@ class Secured(Broker):
         xml.write_text(text, encoding="utf-8")
 
     def door(self, name):
-        return self.port("core") + ACCEPTORS[name][2]
+        return self.further_port(ACCEPTORS[name][2])
 
 
 @pytest.fixture(scope="module")

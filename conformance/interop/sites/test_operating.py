@@ -31,7 +31,7 @@ certificates {{ {JAAS}.TextFileCertificateLoginModule required
 FILES = {"scram-users.properties": "ann = of-ann\n", "site-roles.properties": "amq = ann\n",
          "cert-users.properties": "ann=CN=ann, OU=Clients, O=Hind, C=CH\n"}
 SCRAM = "securityDomain=proved;saslLoginConfigScope=proofs;saslMechanisms=SCRAM-SHA-"
-# Each acceptor's distance from the port of Core, and its parameters.
+# The number of each acceptor's further port, and its parameters.
 ACCEPTORS = {
     "scram256": (3, f"{SCRAM}256"),
     "scram512": (4, f"{SCRAM}512"),
@@ -58,7 +58,7 @@ class Site(Managed):
             config.write(REALMS)
 
     def uri(self, acceptor="amqp"):
-        return f"tcp://127.0.0.1:{self.port('core') + ACCEPTORS[acceptor][0] if acceptor in ACCEPTORS else self.port(acceptor)}"
+        return f"tcp://127.0.0.1:{self.further_port(ACCEPTORS[acceptor][0]) if acceptor in ACCEPTORS else self.port(acceptor)}"
 
     def call(self, operation, *arguments):
         return self.value(execute(BROKER, operation, *arguments))

@@ -6,6 +6,7 @@ Works with any program whose command line is Artemis's: `PROGRAM create DIR …`
 
 import base64
 import ctypes
+import functools
 import http.client
 import json
 import os
@@ -80,6 +81,12 @@ def free_offsets(count: int) -> list[int]:
     return [free_offset() for _ in range(count)]
 
 
+@functools.cache
+def further_port(_offset: int, _number: int) -> int:
+    """A reserved port for another acceptor of the instance at this offset."""
+    return ports_at(free_offset())[0]
+
+
 def reserve(port: int) -> bool:
     """Keeps suites that run side by side off this port until this process ends, also while its broker is down."""
     claim = socket.socket(socket.AF_UNIX)
@@ -135,6 +142,9 @@ class Broker:
 
     def port(self, name: str) -> int:
         return DEFAULT_PORTS[name] + self.offset
+
+    def further_port(self, number: int) -> int:
+        return further_port(self.offset, number)
 
     @property
     def web_port(self) -> int:
