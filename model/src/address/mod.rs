@@ -5,4 +5,6 @@ pub mod name;
 pub mod queue_options;
 pub mod routing_type;
 pub mod settings;
+#[doc(hidden)]
+pub mod stamps;
 pub mod subscription_name;

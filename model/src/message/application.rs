@@ -62,14 +62,20 @@ impl<'a> ApplicationProperties<'a> {
     }
 
     fn pairs(self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
+        self.entries()
+            .filter_map(|(key, value)| Some((name(key)?, value)))
+    }
+
+    /// The encoded keys and values.
+    #[inline]
+    pub(super) fn entries(self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let mut rest = self.0;
-        let all = std::iter::from_fn(move || {
+        std::iter::from_fn(move || {
             let (key, after) = raw::split(rest)?;
             let value;
             (value, rest) = raw::split(after)?;
             Some((key, value))
-        });
-        all.filter_map(|(key, value)| Some((name(key)?, value)))
+        })
     }
 }
 

@@ -9,6 +9,7 @@ use crate::selector;
 
 pub mod application;
 pub mod body;
+mod broker_properties;
 pub mod content;
 pub mod original;
 pub mod properties;
@@ -17,6 +18,8 @@ pub mod reply_to;
 
 pub use application::ApplicationProperties;
 pub use body::{Body, LargeBody};
+#[doc(hidden)]
+pub use broker_properties::BrokerValue;
 pub use original::Original;
 pub use properties::{Properties, PropertiesBuilder, Value};
 pub use published::{Published, Qos};

@@ -100,10 +100,14 @@ impl Original {
     /// Replaces `absolute-expiry-time` if the message has one; 0 removes it.
     pub(super) fn set_expiry(&mut self, expiration: u64) {
         if let Some(head) = with_expiry(self.head(), expiration) {
-            let around = [self.annotations(), &head, self.tail()];
-            *self = Self::of(around, self.section_boundaries(), self.is_whole)
-                .with_properties_in_place(self.has_properties_in_place);
+            self.set_head(&head);
         }
+    }
+
+    pub(super) fn set_head(&mut self, head: &[u8]) {
+        let around = [self.annotations(), head, self.tail()];
+        *self = Self::of(around, self.section_boundaries(), self.is_whole)
+            .with_properties_in_place(self.has_properties_in_place);
     }
 
     /// Restores a stored encoding from [`Original::around`] and the lengths of the annotations and the head. `None`:

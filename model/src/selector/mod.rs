@@ -27,6 +27,8 @@ mod lexer;
 mod like;
 pub mod no_local;
 mod parser;
+#[doc(hidden)]
+pub mod required_role;
 mod xpath;
 
 pub use error::{Reason, SelectorError};

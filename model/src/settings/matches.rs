@@ -3,6 +3,7 @@
 //! Settings" and "Authentication & Authorization").
 
 mod index;
+mod stamps;
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use crate::address::name::{QUALIFIER, WildcardSyntax};
+use crate::address::stamps::Stamps;
 use index::Index;
 
 /// Patterns with a value each, as `address-settings` and `security-settings` use them; the caller merges the values of
@@ -39,6 +41,8 @@ pub struct Matches<T> {
     literal: BTreeMap<Box<str>, T>,
     wildcard: BTreeMap<Arc<Specificity>, T>,
     index: Index,
+    /// Only address settings have them; `None` while no match sets one.
+    stamps: Option<Box<Matches<Stamps>>>,
 }
 
 /// The patterns that match a name. Two names with equal sets get the same values from one [`Matches`].
@@ -78,6 +82,7 @@ impl<T> Matches<T> {
             literal,
             wildcard,
             index: Index::default(),
+            stamps: None,
         }
     }
 

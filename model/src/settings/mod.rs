@@ -26,4 +26,6 @@ pub use engine::{EngineSettings, Limits};
 pub use facts::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 pub use journal::JournalSettings;
 pub use matches::Matches;
+#[doc(hidden)]
+pub use plugins::SEE_PLUGINS;
 pub use plugins::{PluginOption, Plugins};

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The options of the logging and notification plugins that ship with Artemis (manual, chapter Broker Plugins).
+//! The options of the logging, notification and authorization plugins that ship with Artemis (manual, chapter Broker Plugins).
 
 use super::BrokerFacts;
 use crate::json::Json;
+
+/// Ends every error and warning about a Java class that Hind cannot load.
+#[doc(hidden)]
+pub const SEE_PLUGINS: &str = "(manual: Replacing plugins, guides/plugins.md)";
 
 /// A kind of event that a plugin reports, if its property is `true`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -86,7 +90,27 @@ impl FromIterator<PluginOption> for Plugins {
 /// The attribute that lists the options which are on. Artemis does not have it.
 const GETTER: &str = "getBrokerPluginOptions";
 
+/// The attribute that lists the `ROLE_PROPERTY` of each `BrokerMessageAuthorizationPlugin`. Artemis does not have it.
+const ROLE_PROPERTIES: &str = "getRoleProperties";
+
 impl BrokerFacts {
+    /// The message properties that name a role which a consumer needs.
+    #[doc(hidden)]
+    pub fn role_properties(&self) -> impl Iterator<Item = &str> {
+        let names = match self.configuration.get(ROLE_PROPERTIES) {
+            Some(Json::List(names)) => names.as_slice(),
+            _ => &[],
+        };
+        names.iter().filter_map(Json::as_text)
+    }
+
+    /// Sets the [role properties](Self::role_properties).
+    #[doc(hidden)]
+    pub fn set_role_properties(&mut self, names: Vec<String>) {
+        self.configuration
+            .insert(ROLE_PROPERTIES.to_owned(), names.into());
+    }
+
     /// The plugin options that are on.
     pub fn plugins(&self) -> Plugins {
         let Some(Json::List(names)) = self.configuration.get(GETTER) else {

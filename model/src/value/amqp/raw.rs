@@ -11,6 +11,7 @@ pub const NULL: u8 = 0x40;
 pub(crate) const LIST0: u8 = 0x45;
 pub(crate) const BOOLEAN: u8 = 0x56;
 pub(crate) const CHAR: u8 = 0x73;
+pub(crate) const LONG: u8 = 0x81;
 pub(crate) const TIMESTAMP: u8 = 0x83;
 pub(crate) const UUID: u8 = 0x98;
 pub(crate) const VBIN8: u8 = 0xa0;
