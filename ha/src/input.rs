@@ -13,6 +13,7 @@ use hind_model::command::Command;
 use hind_model::ha::cluster::{ClusterConnection, ClusterUser};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::outgoing::OutgoingId;
+use hind_model::security::rates::Throttling;
 use hind_model::settings::Clustered;
 use hind_model::site::SiteSettings;
 use hind_model::time::Instant;
@@ -76,6 +77,9 @@ pub enum Input {
     Managed(Ticket, Box<HostAnswer>),
     /// The state of the host, for management.
     HostState(Box<HostState>),
+    /// Whom the host's rate limits have affected, for `hind why`.
+    #[doc(hidden)]
+    Throttling(Box<Throttling>),
     /// A report of the host's connection routers. A node that does not serve ignores it.
     #[doc(hidden)]
     ConnectionRouter(Box<RouterReport>),

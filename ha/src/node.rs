@@ -262,6 +262,7 @@ impl Node {
             }
             Input::Query(request) => self.queries.push(*request),
             Input::HostState(state) => self.engine.set_host_state(*state),
+            Input::Throttling(report) => self.engine.set_throttling(*report),
             Input::Lock(name, state) => {
                 self.engine.set_lock_state(name, state);
                 if self.activation.serves() {
@@ -467,6 +468,7 @@ impl Node {
             | Input::Join(..)
             | Input::Lock(..)
             | Input::HostState(_)
+            | Input::Throttling(_)
             | Input::Query(_)
             | Input::Reached(..)
             | Input::OutgoingEnded(OutgoingId::Node(_), _)

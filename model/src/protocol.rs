@@ -23,6 +23,7 @@ use crate::command::Command;
 use crate::event::Event;
 use crate::id::Ticket;
 use crate::security::exchange::End;
+use crate::security::rates::PasswordGuard;
 use crate::security::user::Credentials;
 use crate::time::{Instant, Now};
 
@@ -91,6 +92,25 @@ pub trait Connection: Send + fmt::Debug {
     /// Handles a [`Reattachment::Wanted`] for a name that no machine has. This machine keeps the socket.
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
+    }
+
+    /// Limits the credit of producers to about this many messages, because their user has a rate limit; `None` ends that.
+    #[doc(hidden)]
+    fn limit_credit(&mut self, messages: Option<u32>) {
+        let _ = messages;
+    }
+
+    /// Handles the passing of time in which the host does not read the socket, although the machine is not
+    /// [`paused`](Connection::paused). That time does not count against the client's heartbeats.
+    #[doc(hidden)]
+    fn keep_alive(&mut self, now: Now, out: &mut Outbound) {
+        let _ = (now, out);
+    }
+
+    /// Takes the guard for passwords that the machine compares without a [`Login`].
+    #[doc(hidden)]
+    fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
+        let _ = guard;
     }
 
     /// The machine's interface for a connection router; `None` if the protocol is not routed.

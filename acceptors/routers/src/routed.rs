@@ -225,6 +225,14 @@ impl Connection for Routed {
         self.route(now, out);
     }
 
+    fn limit_credit(&mut self, messages: Option<u32>) {
+        self.machine.limit_credit(messages);
+    }
+
+    fn keep_alive(&mut self, now: Now, out: &mut Outbound) {
+        self.machine.keep_alive(now, out);
+    }
+
     fn paused(&self) -> bool {
         self.machine.paused()
     }

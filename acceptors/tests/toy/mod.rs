@@ -199,6 +199,7 @@ impl ToyNode {
             | Input::OutgoingEnded(..)
             | Input::Discovered(..)
             | Input::HostState(_)
+            | Input::Throttling(_)
             | Input::Query(_)
             | Input::Reached(..)
             | Input::Store(_)

@@ -121,6 +121,12 @@ impl Engine {
         self.management.set_host_state(state);
     }
 
+    /// Records whom the host's rate limits have affected.
+    #[doc(hidden)]
+    pub fn set_throttling(&mut self, report: hind_model::security::rates::Throttling) {
+        self.management.throttling = report;
+    }
+
     /// Takes a report of the host's connection routers.
     #[doc(hidden)]
     pub fn router_reported(&mut self, report: RouterReport, turn: &mut Turn<'_>) {

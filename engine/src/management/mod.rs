@@ -103,6 +103,8 @@ pub(crate) struct Management {
     stopped_acceptors: OrderedSet<Arc<str>>,
     /// Broadcast groups that an operator has stopped.
     stopped_broadcasts: OrderedSet<Arc<str>>,
+    /// Whom the host's rate limits have affected.
+    pub(crate) throttling: hind_model::security::rates::Throttling,
     /// The connection routers, as the host has reported them.
     connection_routers: Vec<connection_router::RouterFacts>,
     /// The state of each lock coordinator.

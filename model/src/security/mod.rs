@@ -3,4 +3,6 @@
 
 pub mod exchange;
 pub mod permissions;
+#[doc(hidden)]
+pub mod rates;
 pub mod user;

@@ -32,7 +32,7 @@ const SESSIONS: usize = 10_000;
 /// The sessions of an open connection and the state that they share. It routes frames and engine events to them.
 #[derive(Debug)]
 pub(crate) struct Channels {
-    options: Arc<Options>,
+    pub options: Arc<Options>,
     node_id: Arc<str>,
     identity: Identity,
     pub remote_open: RemoteOpen,

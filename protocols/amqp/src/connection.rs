@@ -541,6 +541,21 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn limit_credit(&mut self, messages: Option<u32>) {
+        if let State::AwaitingContainer(channels) | State::Open(channels) = &mut self.state {
+            channels.options = match messages {
+                Some(most) => Arc::new(self.options.with_credits_max(most)),
+                None => Arc::clone(&self.options),
+            };
+        }
+    }
+
+    fn keep_alive(&mut self, now: Now, _: &mut Outbound) {
+        if let Some(idle) = &mut self.idle {
+            idle.received(now);
+        }
+    }
+
     fn routable(&mut self) -> Option<&mut dyn Routable> {
         Some(self)
     }

@@ -120,6 +120,17 @@ impl Options {
         Ok(read)
     }
 
+    /// The same options with at most this link credit, which is renewed at the same share of it.
+    pub(crate) fn with_credits_max(&self, most: u32) -> Self {
+        let credits = self.credits.min(most).max(1);
+        let low = u64::from(self.low_credits) * u64::from(credits) / u64::from(self.credits.max(1));
+        Self {
+            credits,
+            low_credits: u32::try_from(low).unwrap_or(0),
+            ..self.clone()
+        }
+    }
+
     fn set(&mut self, key: &str, value: &str) -> Result<(), &'static str> {
         match key {
             "amqpCredits" => {

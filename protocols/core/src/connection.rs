@@ -10,13 +10,14 @@ use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
+use hind_model::security::rates::PasswordGuard;
 use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::{ScaleDownGroups, Topology};
 
 use crate::blocked::Blocked;
 use crate::closing::Closing;
-use crate::codec::packet::connection::{DisconnectConsumer, code};
+use crate::codec::packet::connection::{DisconnectConsumer, Ping, code};
 use crate::codec::packet::session::CreateSession;
 use crate::codec::{Dialect, Frame, Kind, Malformed, Packet, Version, channel};
 use crate::context::{Context, send_packet};
@@ -58,6 +59,10 @@ pub struct Connection {
     pub(crate) subscription: Subscription,
     /// The peer has authenticated as a cluster member.
     pub(crate) is_member: bool,
+    /// Throttles guesses of the cluster password.
+    pub(crate) password_guard: Option<Box<dyn PasswordGuard>>,
+    /// A user of the connection has a rate limit, so producers get no more credit than they ask for.
+    is_rate_limited: bool,
     /// `None` until the handshake has arrived.
     dialect: Option<Dialect>,
     pub(crate) version: Version,
@@ -97,6 +102,8 @@ impl Connection {
             scale_down_groups: None,
             subscription: Subscription::None,
             is_member: false,
+            password_guard: None,
+            is_rate_limited: false,
             dialect: None,
             version: Version::default(),
             has_version: false,
@@ -273,7 +280,9 @@ impl Connection {
         };
         if let Expected::ProducerCredits(credits) = &mut request.expected {
             if matches!(outcome, Outcome::Answer(Answer::AmpleRoom)) {
-                credits.credits = producer::enlarged_credit(credits.credits);
+                if !self.is_rate_limited {
+                    credits.credits = producer::enlarged_credit(credits.credits);
+                }
                 outcome = Outcome::Done;
             }
             self.blocked.granted(credits.credits);
@@ -488,6 +497,23 @@ impl protocol::Connection for Connection {
                 out,
             );
         }
+    }
+
+    fn limit_credit(&mut self, messages: Option<u32>) {
+        self.is_rate_limited = messages.is_some();
+    }
+
+    fn keep_alive(&mut self, now: Now, out: &mut Outbound) {
+        if self.is_ttl_enforced() && !self.ttl.is_detached() {
+            self.ttl.record_activity(now);
+            // The client's pings are unread, and it gives up on a broker that stays silent.
+            let ping = Packet::Ping(Ping { connection_ttl: -1 });
+            send_packet(&ping, channel::CONTROL, self.version, out);
+        }
+    }
+
+    fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
+        self.password_guard = Some(guard);
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

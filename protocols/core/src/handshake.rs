@@ -107,7 +107,9 @@ impl Connection {
                     user: Some(connect.user),
                     password: Some(connect.password),
                 };
-                self.is_member = self.options.cluster_user.as_ref() == Some(&credentials);
+                let is_right = self.options.cluster_user.as_ref() == Some(&credentials);
+                let guard = self.password_guard.as_ref();
+                self.is_member = guard.map_or(is_right, |it| it.admits(&credentials, is_right));
                 let authorized = self.is_member;
                 let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
                 send_packet(&reply, channel::CLUSTER, self.version, out);

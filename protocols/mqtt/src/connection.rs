@@ -434,6 +434,12 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn keep_alive(&mut self, now: Now, _: &mut Outbound) {
+        if let Some(keep_alive) = &mut self.keep_alive {
+            keep_alive.received(now);
+        }
+    }
+
     fn routable(&mut self) -> Option<&mut dyn Routable> {
         Some(self)
     }

@@ -565,6 +565,12 @@ impl protocol::Connection for Connection {
         self.buffering_output(out, |this, out| this.handle_deadline(now, out));
     }
 
+    fn keep_alive(&mut self, now: Now, _: &mut Outbound) {
+        if let Some(inactivity) = &mut self.inactivity {
+            inactivity.received(now);
+        }
+    }
+
     fn routable(&mut self) -> Option<&mut dyn Routable> {
         Some(self)
     }

@@ -437,6 +437,12 @@ impl protocol::Connection for Connection {
         }
     }
 
+    fn keep_alive(&mut self, now: Now, _: &mut Outbound) {
+        if let Some(heart_beat) = &mut self.heart_beat {
+            heart_beat.received(now);
+        }
+    }
+
     fn paused(&self) -> bool {
         match &self.state {
             State::AwaitingConnect => false,

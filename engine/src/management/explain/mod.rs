@@ -17,6 +17,7 @@ mod report;
 pub(super) mod similar;
 mod sites;
 mod survey;
+mod throttling;
 mod waiting;
 pub(super) mod wording;
 
@@ -161,6 +162,7 @@ impl<'a> Scene<'a> {
             self.check_address(of.address, &mut report);
             producers::check_disk(self, Some(of.address), &mut report);
             permissions::check(of, user, &mut report);
+            throttling::check_address(self, &of.address.record.name, &mut report);
             forwarding::check_credentials(self, &mut report);
             forwarding::check_in_transit(self, &of.address.record.name, &mut report);
         } else {

@@ -7,7 +7,9 @@ use hind_model::ordered::OrderedMap;
 use super::cause::Class;
 use super::report::{Finding, Report, Severity};
 use super::wording::excerpt;
-use super::{QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, sites, waiting};
+use super::{
+    QUICK_UNITS, Scene, Subject, forwarding, permissions, producers, sites, throttling, waiting,
+};
 use crate::cluster::outbound::is_announced;
 use crate::settings::store_and_forward::is_store_and_forward;
 
@@ -61,6 +63,7 @@ impl Survey {
                 producers::check_replica(of.management.backup, &mut report);
                 producers::check_disk(of, None, &mut report);
                 permissions::check_recent(of, &mut report);
+                throttling::check_broker(of, &mut report);
                 forwarding::check_credentials(of, &mut report);
                 sites::check_connections(of, &mut report);
                 waiting::check_forgotten_branch(of, &mut report);

@@ -20,6 +20,7 @@ use hind_model::message::properties::{
 use hind_model::message::{Message, Qos};
 use hind_model::outgoing::Order;
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::security::rates::{Rate, SlowedUser, Throttling};
 use hind_model::site::{Direction, LinkId, SiteCommand};
 
 use super::broker_connections::{far, linked, with};
@@ -60,6 +61,7 @@ const STAGES: &[(&str, Stage)] = &[
     ("disk-full", On(PLAIN, DEFAULTS, |it| it.input(Input::DiskUsage(DiskUsage { total: 100, free: 1 })))),
     ("paused", On(PLAIN, DEFAULTS, |it| { it.call(queue("q"), "pause", "[]"); it.produce_for_q(2) })),
     ("disabled", On(PLAIN, DEFAULTS, |it| { it.call(queue("q"), "disable", "[]"); it.produce_for_q(2) })),
+    ("rate-limited", On(PLAIN, DEFAULTS, Broker::slow_producer_of_q)),
     ("address-blocked", On(PLAIN, DEFAULTS, |it| it.call(Resource::new(Kind::Address, "q"), "block", "[]"))),
     ("address-full", On(PLAIN, |it, _| limit(it, AddressFullPolicy::Block), |it| it.produce_for_q(20))),
     ("dropped", On(PLAIN, |it, _| limit(it, AddressFullPolicy::Drop), |it| { it.produce_for_q(21); it.drain_q() })),
@@ -156,6 +158,24 @@ fn strand(nodes: &mut Nodes, first: usize, second: usize) {
 }
 
 impl Broker {
+    fn slow_producer_of_q(&mut self) {
+        let user = SlowedUser {
+            user: "ann".into(),
+            rate: Rate {
+                messages: std::num::NonZeroU64::new(10),
+                bytes: None,
+            },
+            delayed_messages: 3,
+            until: u64::MAX,
+            addresses: vec!["q".into()],
+        };
+        let report = Throttling {
+            users: vec![user],
+            ..Throttling::default()
+        };
+        self.input(Input::Throttling(Box::new(report)));
+    }
+
     pub(super) fn call(&mut self, resource: Resource, operation: &str, parameters: &str) {
         self.query_value(invoke(resource, operation, parameters));
     }
