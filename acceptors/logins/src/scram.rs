@@ -126,4 +126,8 @@ impl Exchange for ScramExchange {
         let next = data.and_then(|data| self.next(data));
         next.unwrap_or(Step::Refuse)
     }
+
+    fn user(&self) -> Option<String> {
+        self.challenge.as_ref().map(|it| it.user.clone())
+    }
 }

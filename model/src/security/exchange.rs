@@ -20,6 +20,12 @@ pub trait Method: Send + Sync + fmt::Debug {
 pub trait Exchange: Send + fmt::Debug {
     /// Processes the client's next response.
     fn step(&mut self, data: Option<&[u8]>) -> Step;
+
+    /// The user whose password the client has tried to prove, so that a failure counts against that name only.
+    #[doc(hidden)]
+    fn user(&self) -> Option<String> {
+        None
+    }
 }
 
 /// The result of a completed exchange.
