@@ -23,6 +23,7 @@ use crate::command::Command;
 use crate::event::Event;
 use crate::id::Ticket;
 use crate::security::exchange::End;
+use crate::security::login::{LoginExpiry, Proof};
 use crate::security::rates::PasswordGuard;
 use crate::security::user::Credentials;
 use crate::time::{Instant, Now};
@@ -111,6 +112,18 @@ pub trait Connection: Send + fmt::Debug {
     #[doc(hidden)]
     fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
         let _ = guard;
+    }
+
+    /// The kind of the [`Login`] that the machine has just requested.
+    #[doc(hidden)]
+    fn login_proof(&self) -> Proof {
+        Proof::Ordinary
+    }
+
+    /// Handles the end of the login whose [`Event::LoggedIn`] comes next; `None`: it has none.
+    #[doc(hidden)]
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        let _ = expiry;
     }
 
     /// The machine's interface for a connection router; `None` if the protocol is not routed.

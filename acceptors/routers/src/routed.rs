@@ -12,6 +12,7 @@ use hind_logging::catalogue::connection_routers::{NOT_FOUND, NOT_ROUTED, ROUTED}
 use hind_model::event::Event;
 use hind_model::protocol::routing::{Arrival, Verdict};
 use hind_model::protocol::{Close, Connection, Outbound, PeerViolation};
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::time::{Instant, Now};
 
 use crate::deployment::{ConnectionRouters, RETRY_PERIOD};
@@ -247,5 +248,13 @@ impl Connection for Routed {
 
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         self.machine.unknown(now, out);
+    }
+
+    fn login_proof(&self) -> Proof {
+        self.machine.login_proof()
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        self.machine.limit_login(expiry);
     }
 }

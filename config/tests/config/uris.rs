@@ -116,7 +116,7 @@ fn what_artemis_starts_on_is_a_warning_with_its_line() {
             "8 applies to both",
         ),
         (
-            "saslMechanisms=GSSAPI,PLAIN",
+            "saslMechanisms=NTLM,PLAIN",
             "saslMechanisms=PLAIN",
             "offers PLAIN",
         ),
@@ -185,7 +185,7 @@ fn a_mistake_that_would_switch_security_off_is_refused() {
         ),
         ("/;sslEnabled=true", "sslEnabled is not separated"),
         (
-            "?saslMechanisms=GSSAPI",
+            "?saslMechanisms=NTLM",
             "is not a valid value for saslMechanisms",
         ),
     ];

@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Authentication and authorization: credentials, identities, SASL exchanges and permissions.
 
+#[doc(hidden)]
+pub mod bearer;
 pub mod exchange;
+#[doc(hidden)]
+pub mod login;
 pub mod permissions;
 #[doc(hidden)]
 pub mod rates;

@@ -9,7 +9,7 @@ use bytes::{Buf, BytesMut};
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
-use hind_model::security::exchange::Exchange;
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
@@ -20,6 +20,7 @@ use crate::context::{Ending, write_frame};
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::handshake::LoginKind;
+use crate::handshake::sasl::Chosen;
 use crate::idle_timeout::IdleTimeout;
 use crate::options::Options;
 use crate::payload::Payload;
@@ -28,9 +29,11 @@ use crate::ticket::Request;
 
 /// How long a client may take to answer a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The largest frame before the connection is open, in bytes. The specification's 512 are too few for long names and
-/// passwords; Artemis has the same limit.
+/// The largest AMQP frame before the connection is open, in bytes. The specification's 512 are too few for long names;
+/// Artemis has the same limit.
 const HANDSHAKE_FRAME_MAX: usize = 4096;
+/// The largest SASL frame, in bytes. It holds a token of 32 KiB, or Active Directory's largest ticket.
+const SASL_FRAME_MAX: usize = 64 * 1024;
 
 /// One AMQP connection.
 ///
@@ -55,6 +58,7 @@ pub struct Connection {
     pub(crate) other_brokers: Option<Arc<[Arc<str>]>>,
     pub(crate) routing: Routing,
     pub(crate) idle: Option<IdleTimeout>,
+    login_expiry: Option<Box<LoginExpiry>>,
     /// Whether the broker has sent its open frame.
     pub(crate) has_opened: bool,
     /// The length of the input after the last call. A longer input means that the client is not idle.
@@ -66,8 +70,8 @@ pub struct Connection {
 pub(crate) enum State {
     /// The protocol header.
     AwaitingHeader,
-    /// `sasl-init` if `None`; otherwise `sasl-response`, for an exchange or for PLAIN.
-    AwaitingSasl(Option<Option<Box<dyn Exchange>>>),
+    /// `sasl-init` if `None`; otherwise `sasl-response`.
+    AwaitingSasl(Option<Chosen>),
     /// The result of the login.
     AwaitingLogin(LoginKind),
     /// The AMQP header after SASL. `None`: another broker is active, so the client was not authenticated.
@@ -100,6 +104,7 @@ impl Connection {
             other_brokers: None,
             routing: Routing::Off,
             idle: None,
+            login_expiry: None,
             has_opened: false,
             unread: 0,
         }
@@ -140,8 +145,7 @@ impl Connection {
                     self.header(header, out)?;
                 }
                 State::AwaitingSasl(_) => {
-                    let Some(frame) = next_frame(input, FrameKind::Sasl, HANDSHAKE_FRAME_MAX)?
-                    else {
+                    let Some(frame) = next_frame(input, FrameKind::Sasl, SASL_FRAME_MAX)? else {
                         return Ok(());
                     };
                     self.sasl(frame.body, out)?;
@@ -307,7 +311,7 @@ impl Connection {
         }
     }
 
-    fn fail(&mut self, now: Now, fault: &Fault, out: &mut Outbound) {
+    pub(crate) fn fail(&mut self, now: Now, fault: &Fault, out: &mut Outbound) {
         if matches!(self.state, State::Closed | State::CloseSent { .. }) {
             return;
         }
@@ -494,7 +498,8 @@ impl protocol::Connection for Connection {
                     State::Open(channels) => channels.deadline(),
                     _ => None,
                 };
-                idle.into_iter().chain(drain).min()
+                let own = idle.into_iter().chain(drain).min();
+                LoginExpiry::before(self.login_expiry.as_deref(), own)
             }
         }
     }
@@ -505,6 +510,9 @@ impl protocol::Connection for Connection {
                 self.finish_close(out);
             }
             return;
+        }
+        if let Some(expiry) = self.login_expiry.take_if(|it| it.is_due(now)) {
+            return self.end_login(&expiry, now, out);
         }
         if let State::Open(channels) = &mut self.state {
             channels.expire(now, out);
@@ -554,6 +562,17 @@ impl protocol::Connection for Connection {
         if let Some(idle) = &mut self.idle {
             idle.received(now);
         }
+    }
+
+    fn login_proof(&self) -> Proof {
+        match self.state {
+            State::AwaitingLogin(LoginKind::Sasl(proof, _)) => proof,
+            _ => Proof::Ordinary,
+        }
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        self.login_expiry = expiry;
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

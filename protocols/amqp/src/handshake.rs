@@ -12,6 +12,7 @@ use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::SessionId;
 use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
@@ -19,7 +20,7 @@ use crate::channels::Channels;
 use crate::codec::{self, ErrorCondition, ProtocolHeader, ProtocolId, SaslPerformative, Symbol};
 use crate::connection::{Connection, State};
 use crate::failover;
-use crate::fault::{Fault, condition};
+use crate::fault::{Fault, Scope, condition};
 use crate::handshake::open::RemoteOpen;
 use crate::handshake::sasl::NextStep;
 use crate::idle_timeout::IdleTimeout;
@@ -34,7 +35,7 @@ const CONTAINER: &str = "amqp-container-id";
 #[derive(Debug)]
 pub(crate) enum LoginKind {
     /// By SASL, with the `additional-data` for a successful outcome.
-    Sasl(Option<Bytes>),
+    Sasl(Proof, Option<Bytes>),
     /// By a plain AMQP header, without credentials.
     WithoutSasl,
 }
@@ -109,7 +110,7 @@ impl Connection {
             clause: "AMQP 5.3.2",
             detail: detail.to_owned(),
         };
-        let State::AwaitingSasl(exchange) = mem::replace(&mut self.state, State::Closed) else {
+        let State::AwaitingSasl(chosen) = mem::replace(&mut self.state, State::Closed) else {
             return Ok(());
         };
         let (performative, rest) = SaslPerformative::read(body).map_err(|it| wrong(it.detail))?;
@@ -117,20 +118,20 @@ impl Connection {
             return Err(wrong("a SASL frame has bytes after its performative"));
         }
         let bytes = out.bytes.head();
-        let next = sasl::step(&performative, exchange, &self.options, bytes);
+        let next = sasl::step(&performative, chosen, &self.options, bytes);
         let next = next.ok_or_else(|| {
             wrong("a SASL frame is out of sequence, or one that only a server sends")
         })?;
         self.state = match next {
-            NextStep::Response(exchange) => State::AwaitingSasl(Some(exchange)),
+            NextStep::Response(chosen) => State::AwaitingSasl(Some(chosen)),
             NextStep::Login(..) if self.is_passive() => {
                 // The client is only going to be redirected, so it needs no login.
                 sasl::write_outcome(0, None, out.bytes.head());
                 State::AwaitingSecondHeader(None)
             }
-            NextStep::Login(login, additional_data) => {
+            NextStep::Login(login, proof, additional_data) => {
                 out.login = Some(*login);
-                State::AwaitingLogin(LoginKind::Sasl(additional_data))
+                State::AwaitingLogin(LoginKind::Sasl(proof, additional_data))
             }
             NextStep::Refuse(reason) => {
                 sasl::write_outcome(1, None, out.bytes.head());
@@ -149,7 +150,7 @@ impl Connection {
         // The host's handshake timeout ends here. A pooled client may send its open frame much later.
         self.idle = Some(IdleTimeout::new(self.options.idle_time_out, None, now));
         self.state = match kind {
-            LoginKind::Sasl(additional_data) => {
+            LoginKind::Sasl(_, additional_data) => {
                 sasl::write_outcome(0, additional_data.as_deref(), out.bytes.head());
                 State::AwaitingSecondHeader(Some(identity))
             }
@@ -167,7 +168,7 @@ impl Connection {
             return;
         };
         match kind {
-            LoginKind::Sasl(_) => {
+            LoginKind::Sasl(..) => {
                 // `auth` for wrong credentials, otherwise `sys-temp` [AMQP 5.3.3.6].
                 let code = match refusal {
                     Refusal::NotAuthenticated { .. } => 1,
@@ -182,6 +183,23 @@ impl Connection {
                 self.require_sasl(why, out);
             }
         }
+    }
+
+    /// Closes the connection because its token has expired. The client's close frame is not awaited, so that its
+    /// consumers end at once.
+    pub(crate) fn end_login(&mut self, expiry: &LoginExpiry, now: Now, out: &mut Outbound) {
+        match self.state {
+            State::Closed | State::CloseSent { .. } => return,
+            // No frame may precede the protocol header [AMQP 2.2].
+            State::AwaitingSecondHeader(_) => {}
+            _ => {
+                let condition = condition::UNAUTHORIZED_ACCESS;
+                let fault = Fault::refused(Scope::Connection, condition, LoginExpiry::TEXT);
+                self.fail(now, &fault, out);
+            }
+        }
+        self.state = State::Closed;
+        out.close = Some(expiry.close());
     }
 
     pub(crate) fn open(

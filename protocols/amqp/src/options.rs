@@ -82,12 +82,15 @@ impl Options {
     pub const FRAME_SIZE_MIN: u32 = 512;
 
     /// The supported SASL mechanisms.
-    const MECHANISMS: [&'static str; 5] = [
+    const MECHANISMS: [&'static str; 8] = [
         "PLAIN",
         "ANONYMOUS",
         "EXTERNAL",
         "SCRAM-SHA-256",
         "SCRAM-SHA-512",
+        "GSSAPI",
+        "OAUTHBEARER",
+        "XOAUTH2",
     ];
 
     /// The URI parameters that [`Options::parse`] reads.
@@ -187,7 +190,7 @@ fn mechanisms(value: &str) -> Result<Vec<String>, &'static str> {
     match !names.is_empty() && names.iter().all(known) {
         true => Ok(names.into_iter().map(str::to_owned).collect()),
         false => Err(
-            "a comma-separated choice of PLAIN, ANONYMOUS, EXTERNAL, SCRAM-SHA-256 and SCRAM-SHA-512",
+            "a comma-separated choice of PLAIN, ANONYMOUS, EXTERNAL, SCRAM-SHA-256, SCRAM-SHA-512, GSSAPI, OAUTHBEARER and XOAUTH2",
         ),
     }
 }

@@ -10,6 +10,7 @@ use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::rates::PasswordGuard;
 use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
@@ -24,6 +25,7 @@ use crate::context::{Context, send_packet};
 use crate::downstream::{self, REQUEST_BYTES_MAX};
 use crate::failover;
 use crate::handshake::LOGIN;
+use crate::login_expiry::LoginExpiries;
 use crate::options::Options;
 use crate::producer;
 use crate::reattach::{ReattachState, next_kind};
@@ -36,8 +38,8 @@ use crate::upload::Upload;
 
 /// The clause reported for a malformed frame. Core has no specification to cite.
 const CLAUSE: &str = "Core protocol, frames";
-/// The maximum frame size on a connection without a session, in bytes.
-pub(crate) const GUEST_FRAME_MAX: usize = 64 * 1024;
+/// The maximum frame size on a connection without a session, in bytes. A token of 32 KiB takes twice that as a password.
+pub(crate) const GUEST_FRAME_MAX: usize = 72 * 1024;
 
 /// One connection of a Core or HornetQ client.
 ///
@@ -74,8 +76,11 @@ pub struct Connection {
     requests: Requests<Expected>,
     /// The request for a session whose login is in progress.
     pub(crate) login: Option<Box<CreateSession>>,
+    /// That login has the cluster's credentials.
+    pub(crate) is_member_login: bool,
     /// The next frame requests another session and waits for that login.
     pub(crate) awaits_login: bool,
+    pub(crate) expiries: LoginExpiries,
     pub(crate) routing: Routing,
     /// The progress of a request to reattach a session.
     pub(crate) reattach_state: ReattachState,
@@ -110,7 +115,9 @@ impl Connection {
             sessions: BTreeMap::new(),
             requests: Requests::default(),
             login: None,
+            is_member_login: false,
             awaits_login: false,
+            expiries: LoginExpiries::default(),
             routing: Routing::Off,
             reattach_state: ReattachState::None,
             blocked: Blocked::default(),
@@ -479,13 +486,21 @@ impl protocol::Connection for Connection {
             .is_ttl_enforced()
             .then(|| self.ttl.deadline())
             .flatten();
-        let closing = self.closing.deadline().filter(|_| !self.is_closed);
-        ttl.into_iter().chain(closing).min()
+        let ends = self
+            .closing
+            .deadline()
+            .into_iter()
+            .chain(self.expiries.earliest);
+        let end = ends.min().filter(|_| !self.is_closed);
+        ttl.into_iter().chain(end).min()
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
         if !self.is_closed && self.closing.is_due(now.monotonic) {
             return self.disconnect_and_unblock(out);
+        }
+        if !self.is_closed {
+            self.expire_logins(now, out);
         }
         if !self.is_ttl_enforced() {
             return;
@@ -514,6 +529,10 @@ impl protocol::Connection for Connection {
 
     fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
         self.password_guard = Some(guard);
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        self.expiries.pending = expiry;
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

@@ -143,7 +143,7 @@ impl Connection {
         }
     }
 
-    fn create_session(&mut self, create: Box<CreateSession>, out: &mut Outbound) {
+    fn create_session(&mut self, mut create: Box<CreateSession>, out: &mut Outbound) {
         if !Version::is_admitted(create.version) {
             let text = format!(
                 "AMQ229010: Server and client versions incompatible: the client uses protocol version {}, and the broker supports {} to {}",
@@ -174,8 +174,9 @@ impl Connection {
         }
         let credentials = Credentials {
             user: create.username.clone(),
-            password: create.password.clone(),
+            password: create.password.take(),
         };
+        self.is_member_login = self.options.cluster_user.as_ref() == Some(&credentials);
         out.login = Some(Login {
             credentials,
             exchanged: None,
@@ -194,7 +195,8 @@ impl Connection {
             return;
         };
         let number = create.channel as u32;
-        let session = Session::open(channel, &create, identity, &mut self.cx(out).0);
+        let mut session = Session::open(channel, &create, identity, &mut self.cx(out).0);
+        session.login_expiry = self.expiries.for_new_session();
         self.sessions.insert(number, session);
         let created = CreateSessionResponse {
             version: Version::NEWEST.number(),

@@ -41,6 +41,7 @@ mod greeting;
 mod handshake;
 mod hornetq;
 mod large_text;
+mod login_expiry;
 mod options;
 pub mod outgoing;
 mod producer;

@@ -16,11 +16,7 @@ use crate::session::Session;
 impl Connection {
     /// The pending login has succeeded. A cluster member is never routed, because its bridge is meant for this very node.
     pub(crate) fn route_or_open(&mut self, identity: Identity, out: &mut Outbound) {
-        let members = self.login.as_ref().zip(self.options.cluster_user.as_ref());
-        let is_member = members.is_some_and(|(login, member)| {
-            login.username == member.user && login.password == member.password
-        });
-        let admitted = match is_member {
+        let admitted = match self.is_member_login {
             true => Some(identity),
             false => self.routing.admit(identity),
         };

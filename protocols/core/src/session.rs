@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::id::{ConsumerId, SessionId, Ticket, TransactionId};
 use hind_model::protocol::Reattachment;
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::user::Identity;
 
 use crate::channel::{Channel, is_confirmable};
@@ -64,6 +65,8 @@ pub(crate) struct Session {
     is_closed: bool,
     /// The client has sent SESS_STOP. No pending delivery begins before SESS_START.
     pub is_stopped: bool,
+    /// When the token of its login ends the connection.
+    pub login_expiry: Option<Box<LoginExpiry>>,
 }
 
 impl Session {
@@ -94,6 +97,7 @@ impl Session {
             unconfirmed: VecDeque::new(),
             is_closed: false,
             is_stopped: false,
+            login_expiry: None,
         };
         let client_id = create.client_id.0.iter().flatten().next();
         let open = SessionCommand::Open {

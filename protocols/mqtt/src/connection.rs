@@ -9,6 +9,7 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
@@ -19,6 +20,7 @@ use crate::keep_alive::KeepAlive;
 use crate::options::Options;
 use crate::refusal;
 use crate::session::Session;
+use crate::token::RENEWAL;
 use crate::upload::Upload;
 
 /// One MQTT connection.
@@ -47,6 +49,7 @@ pub struct Connection {
     /// Which broker of the node is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
     pub(crate) routing: Routing,
+    pub(crate) login_expiry: Option<Box<LoginExpiry>>,
     /// The broker blocks producers.
     blocked: bool,
     /// Reading has paused at a PUBLISH until producers are unblocked.
@@ -96,6 +99,7 @@ impl Connection {
             keep_alive: None,
             topology: None,
             routing: Routing::Off,
+            login_expiry: None,
             blocked: false,
             stalled: false,
             download: None,
@@ -253,6 +257,8 @@ impl Connection {
 
     pub(crate) fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
+            Event::LoggedIn(RENEWAL, identity) => self.renewed(Some(&identity), out),
+            Event::Refused(Some(RENEWAL), _) => self.renewed(None, out),
             Event::LoggedIn(_, identity) => {
                 if let Some(identity) = self.routing.admit(identity) {
                     self.logged_in(identity, out);
@@ -316,7 +322,7 @@ impl Connection {
             State::Closed => None,
             // Enhanced authentication failed, so "bad user name or password" does not apply.
             State::AwaitingLogin(request)
-                if request.authentication.is_some()
+                if request.method().is_some()
                     && matches!(refusal, Refusal::NotAuthenticated { .. }) =>
             {
                 let what = "enhanced authentication failed";
@@ -419,13 +425,25 @@ impl protocol::Connection for Connection {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        match self.state {
-            State::Connected(_) if !self.paused() => self.keep_alive?.deadline(),
+        let keep_alive = match self.state {
+            State::Closed => return None,
+            State::Connected(_) if !self.paused() => self.keep_alive.and_then(|it| it.deadline()),
             _ => None,
-        }
+        };
+        LoginExpiry::before(self.login_expiry.as_deref(), keep_alive)
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
+        if let Some(expiry) = self.login_expiry.take_if(|it| it.is_due(now)) {
+            // CONNACK has no code for the end of a connection's time.
+            let reason = match self.state {
+                State::Connected(_) => Reason::MaximumConnectTime,
+                _ => Reason::NotAuthorized,
+            };
+            self.fail(&Fault::refused(reason, LoginExpiry::TEXT), out);
+            out.close = Some(expiry.close());
+            return;
+        }
         let overdue = |keep_alive: KeepAlive| keep_alive.is_overdue(now);
         if !self.paused() && self.keep_alive.is_some_and(overdue) {
             let what =
@@ -437,6 +455,24 @@ impl protocol::Connection for Connection {
     fn keep_alive(&mut self, now: Now, _: &mut Outbound) {
         if let Some(keep_alive) = &mut self.keep_alive {
             keep_alive.received(now);
+        }
+    }
+
+    fn login_proof(&self) -> Proof {
+        match &self.state {
+            State::AwaitingLogin(request) if request.token.is_some() => Proof::Bearer,
+            State::Connected(session) if session.token.is_some() => Proof::Bearer,
+            _ => Proof::Ordinary,
+        }
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        if let State::Connected(session) = &mut self.state
+            && let Some(token) = &mut session.token
+        {
+            token.next_expiry = expiry;
+        } else {
+            self.login_expiry = expiry;
         }
     }
 

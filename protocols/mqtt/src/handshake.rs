@@ -22,6 +22,7 @@ use crate::connection::{Connection, State};
 use crate::fault::Fault;
 use crate::keep_alive::KeepAlive;
 use crate::session::{SESSION, Session};
+use crate::token;
 use request::Rejection;
 pub(crate) use request::{ClientLimits, ConnectRequest};
 
@@ -48,16 +49,6 @@ impl Connection {
             self.state = State::AwaitingLogin(request);
             return Err(fault);
         }
-        let Some(authentication) = &mut request.authentication else {
-            out.login = Some(Login {
-                credentials: mem::take(&mut request.credentials),
-                exchanged: None,
-                takes_over: Some(Arc::clone(&request.client_id)),
-                ticket: FIRST,
-            });
-            self.state = State::AwaitingLogin(request);
-            return Ok(());
-        };
         let data = connect
             .properties
             .iter()
@@ -65,9 +56,35 @@ impl Connection {
                 codec::Property::AuthenticationData(data) => Some(data),
                 _ => None,
             });
+        let Some(authentication) = &mut request.authentication else {
+            return self.request_login(request, data, out);
+        };
         let step = authentication.step(data);
         self.state = State::AwaitingAuth(request);
         self.handle_auth_step(step, out)
+    }
+
+    /// Passes the password to the host, or the token in the Authentication Data.
+    fn request_login(
+        &mut self,
+        mut request: Box<ConnectRequest>,
+        data: Option<&[u8]>,
+        out: &mut Outbound,
+    ) -> Result<(), Fault> {
+        let sent = mem::take(&mut request.credentials);
+        let credentials = match &request.token {
+            Some(login) => token::credentials(login.method, data, sent),
+            None => Ok(sent),
+        };
+        let takes_over = Some(Arc::clone(&request.client_id));
+        self.state = State::AwaitingLogin(request);
+        out.login = Some(Login {
+            credentials: credentials.map_err(|why| Fault::refused(Reason::NotAuthorized, why))?,
+            exchanged: None,
+            takes_over,
+            ticket: FIRST,
+        });
+        Ok(())
     }
 
     /// Before CONNACK a client may only continue the authentication or disconnect.
@@ -142,6 +159,9 @@ impl Connection {
     pub(crate) fn logged_in(&mut self, identity: Identity, out: &mut Outbound) {
         match mem::replace(&mut self.state, State::Closed) {
             State::AwaitingLogin(mut request) => {
+                if let Some(token) = &mut request.token {
+                    token.logged_in(&identity);
+                }
                 let open = SessionCommand::Open {
                     identity,
                     client_id: Some(Arc::clone(&request.client_id)),
@@ -187,6 +207,9 @@ impl Connection {
         let State::Connected(session) = &mut self.state else {
             return Ok(());
         };
+        if let Some(token) = &mut session.token {
+            return token.renew(auth, &session.client_id, out);
+        }
         let Some(authentication) = &mut session.authentication else {
             return Err(Fault::violation(
                 Reason::ProtocolError,
@@ -213,14 +236,32 @@ impl Connection {
         codec::auth(reason, name, data.as_deref(), out.bytes.head());
         Ok(())
     }
+
+    /// Handles the verdict of the login modules on a new token.
+    pub(crate) fn renewed(&mut self, identity: Option<&Identity>, out: &mut Outbound) {
+        if let State::Connected(session) = &mut self.state
+            && let Some(token) = &mut session.token
+        {
+            match token.renewed(identity, out) {
+                Ok(()) => self.login_expiry = token.next_expiry.take(),
+                Err(fault) => self.fail(&fault, out),
+            }
+        }
+    }
 }
 
-/// Passes the data of an AUTH to the exchange, if its reason code and method are the expected ones [MQTT-4.12.0-5].
+/// Passes the data of a valid AUTH to the exchange.
 fn step(
     authentication: &mut Authentication,
     auth: Auth<'_>,
     expected: Reason,
 ) -> Result<Option<Step>, Fault> {
+    check_auth(auth, expected, authentication.method.name())?;
+    Ok(authentication.step(auth.data))
+}
+
+/// Checks that an AUTH has the expected reason code and method [MQTT-4.12.0-5].
+pub(crate) fn check_auth(auth: Auth<'_>, expected: Reason, method: &str) -> Result<(), Fault> {
     if auth.reason != expected {
         let what = "AUTH has the wrong reason code for this step of the authentication";
         return Err(Fault::violation(
@@ -229,7 +270,7 @@ fn step(
             what,
         ));
     }
-    if auth.method != Some(authentication.method.name()) {
+    if auth.method != Some(method) {
         let what = "AUTH has a different Authentication Method than CONNECT";
         return Err(Fault::violation(
             Reason::ProtocolError,
@@ -237,7 +278,7 @@ fn step(
             what,
         ));
     }
-    Ok(authentication.step(auth.data))
+    Ok(())
 }
 
 /// Answers a malformed CONNECT.

@@ -41,6 +41,7 @@ mod session;
 mod shared_subscription;
 mod subscribe;
 mod subscription;
+mod token;
 mod topic;
 mod upload;
 

@@ -24,6 +24,7 @@ use crate::options::Options;
 use crate::refusal;
 use crate::replies::{Operation, Replies, Reply};
 use crate::subscription::{ConsumerRequest, Subscriber, Subscriptions};
+use crate::token::TokenLogin;
 use crate::topic::LastTopic;
 use crate::upload::Upload;
 
@@ -39,6 +40,8 @@ pub(crate) struct Session {
     pub(crate) limits: ClientLimits,
     /// The method of its enhanced authentication, kept for re-authentication.
     pub(crate) authentication: Option<Box<Authentication>>,
+    /// Set instead of `authentication` if that method carries a token.
+    pub(crate) token: Option<Box<TokenLogin>>,
     pub(crate) replies: Replies,
     pub(crate) subscriptions: Subscriptions,
     pub(crate) inbound: Inbound,
@@ -67,6 +70,7 @@ impl Session {
             client_id: request.client_id,
             limits: request.limits,
             authentication: request.authentication.map(Box::new),
+            token: request.token,
             replies: Replies::default(),
             subscriptions: Subscriptions::default(),
             inbound: Inbound::default(),

@@ -14,6 +14,7 @@ use hind_model::event::{Answer, Block, Event, Refusal};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Holdback, HoldsBack, Outbound, PeerViolation};
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
@@ -29,7 +30,7 @@ use crate::failover::Failover;
 use crate::handshake;
 use crate::inactivity::InactivityMonitor;
 use crate::options::Options;
-use crate::refusal::{ILLEGAL_STATE, INVALID_CLIENT_ID, IO, throwable};
+use crate::refusal::{ILLEGAL_STATE, INVALID_CLIENT_ID, IO, SECURITY, throwable};
 use crate::requests::{LOGIN, Purpose, Request, Requests};
 use crate::upload::Upload;
 
@@ -60,6 +61,7 @@ pub struct Connection {
     inactivity: Option<InactivityMonitor>,
     failover: Failover,
     routing: Routing,
+    login_expiry: Option<Box<LoginExpiry>>,
     /// Why the broker blocks producers, if it does.
     block: Option<Block>,
     upload: Option<Box<Upload>>,
@@ -105,6 +107,7 @@ impl Connection {
             inactivity: None,
             failover: Failover::default(),
             routing: Routing::Off,
+            login_expiry: None,
             block: None,
             upload: None,
             download: None,
@@ -421,6 +424,11 @@ impl Connection {
     }
 
     fn handle_deadline(&mut self, now: Now, out: &mut Outbound) {
+        if let Some(expiry) = self.login_expiry.take_if(|it| it.is_due(now)) {
+            let error = throwable(SECURITY, LoginExpiry::TEXT);
+            self.split(now, out).1.send_error(error);
+            return self.close(expiry.close(), out);
+        }
         let is_due = |at: Instant| at <= now.monotonic;
         if let Some(inactivity) = &self.inactivity
             && self.timeout_at().is_some_and(is_due)
@@ -464,6 +472,7 @@ impl Connection {
         self.download = None;
         self.holdback.clear();
         self.inactivity = None;
+        self.login_expiry = None;
         out.close = Some(close);
     }
 
@@ -555,10 +564,11 @@ impl protocol::Connection for Connection {
             .inactivity
             .as_ref()
             .map(InactivityMonitor::keep_alive_at);
-        [own, keep_alive, self.timeout_at()]
-            .into_iter()
-            .flatten()
-            .min()
+        let all = [own, keep_alive, self.timeout_at()];
+        LoginExpiry::before(
+            self.login_expiry.as_deref(),
+            all.into_iter().flatten().min(),
+        )
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
@@ -569,6 +579,10 @@ impl protocol::Connection for Connection {
         if let Some(inactivity) = &mut self.inactivity {
             inactivity.received(now);
         }
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        self.login_expiry = expiry;
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

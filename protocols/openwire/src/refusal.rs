@@ -16,6 +16,7 @@ pub(crate) const INVALID_DESTINATION: &str = "javax.jms.InvalidDestinationExcept
 pub(crate) const IO: &str = "java.io.IOException";
 pub(crate) const MESSAGE_FORMAT: &str = "javax.jms.MessageFormatException";
 pub(crate) const ROLLED_BACK: &str = "javax.jms.TransactionRolledBackException";
+pub(crate) const SECURITY: &str = "java.lang.SecurityException";
 
 /// An exception of this class.
 pub(crate) fn throwable(class: &str, message: impl Display) -> Throwable {
@@ -29,7 +30,7 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
         Refusal::NotAuthenticated { user, .. } => {
             let user = user.as_deref().unwrap_or("null");
             let message = format_args!("User name [{user}] or password is invalid.");
-            return throwable("java.lang.SecurityException", message);
+            return throwable(SECURITY, message);
         }
         Refusal::Xa(error) => return xa(*error, error),
         Refusal::NotAuthorized { .. } | Refusal::QueueLimit { .. } => {

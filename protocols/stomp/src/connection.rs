@@ -8,6 +8,7 @@ use bytes::{BufMut, BytesMut};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
@@ -44,6 +45,7 @@ pub struct Connection {
     pub(crate) heart_beat: Option<HeartBeat>,
     /// Which broker of the node is active, if the node has more than one.
     topology: Option<Arc<Topology>>,
+    login_expiry: Option<Box<LoginExpiry>>,
     /// The broker blocks producers.
     blocked: bool,
     /// Reading has paused at a decoded frame until producers are unblocked.
@@ -80,6 +82,7 @@ impl Connection {
             state: State::AwaitingConnect,
             heart_beat: None,
             topology: None,
+            login_expiry: None,
             blocked: false,
             stalled: false,
             download: None,
@@ -411,11 +414,20 @@ impl protocol::Connection for Connection {
     fn deadline(&self) -> Option<Instant> {
         match self.state {
             State::Closed => None,
-            _ => self.heart_beat.as_ref()?.deadline(self.enforces_ttl()),
+            _ => {
+                let heart_beat = self.heart_beat.as_ref();
+                let own = heart_beat.and_then(|it| it.deadline(self.enforces_ttl()));
+                LoginExpiry::before(self.login_expiry.as_deref(), own)
+            }
         }
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
+        if let Some(expiry) = self.login_expiry.take_if(|it| it.is_due(now)) {
+            self.fail(&Fault::refused(LoginExpiry::TEXT), None, out);
+            out.close = Some(expiry.close());
+            return;
+        }
         let (is_mid_frame, enforces_ttl) = (self.is_mid_frame(), self.enforces_ttl());
         let Some(heart_beat) = &mut self.heart_beat else {
             return;
@@ -441,6 +453,10 @@ impl protocol::Connection for Connection {
         if let Some(heart_beat) = &mut self.heart_beat {
             heart_beat.received(now);
         }
+    }
+
+    fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {
+        self.login_expiry = expiry;
     }
 
     fn paused(&self) -> bool {

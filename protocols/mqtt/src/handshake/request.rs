@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use hind_model::client_session::{SessionExpiry, Will};
 use hind_model::command::Attach;
 use hind_model::id::Ticket;
+use hind_model::security::bearer::Bearer;
 use hind_model::security::user::Credentials;
 use hind_model::time::Now;
 
@@ -14,6 +15,7 @@ use crate::authentication::Authentication;
 use crate::codec::{self, ConnAck, Connect, Property, PropertyBlock, Reason, Version};
 use crate::convert::{self, Header};
 use crate::options::Options;
+use crate::token::TokenLogin;
 use crate::topic::{self, Destination};
 
 /// A client's CONNECT, kept until the client is accepted or rejected.
@@ -27,6 +29,8 @@ pub(crate) struct ConnectRequest {
     pub credentials: Credentials,
     /// The enhanced authentication, if the client named a method.
     pub authentication: Option<Authentication>,
+    /// Set instead of `authentication` if that method carries a token.
+    pub token: Option<Box<TokenLogin>>,
     /// The server's last authentication data, for the CONNACK.
     pub final_auth_data: Option<Bytes>,
     /// The Keep Alive that the client requested, in seconds.
@@ -83,7 +87,8 @@ impl ConnectRequest {
             false => Arc::from(connect.client_id),
         };
         let (limits, method) = client_limits(connect, options);
-        let authentication = match method {
+        let bearer = method.and_then(Bearer::named);
+        let authentication = match method.filter(|_| bearer.is_none()) {
             None => None,
             Some(name) => Some(
                 Authentication::begin(&options.methods, name).ok_or(Rejection {
@@ -97,6 +102,7 @@ impl ConnectRequest {
             version: connect.version,
             credentials: credentials(connect),
             authentication,
+            token: bearer.map(|it| Box::new(TokenLogin::new(it))),
             final_auth_data: None,
             keep_alive: connect.keep_alive,
             limits,
@@ -105,6 +111,12 @@ impl ConnectRequest {
             will: will(connect, &client_id, options, now)?,
             client_id,
         })
+    }
+
+    /// The Authentication Method, if the client named one.
+    pub fn method(&self) -> Option<&str> {
+        let exchanged = self.authentication.as_ref().map(|it| it.method.name());
+        exchanged.or(self.token.as_ref().map(|it| it.method.name()))
     }
 
     /// The request to attach the client's session, for after the login.
@@ -140,7 +152,7 @@ impl ConnectRequest {
             assigned_client_id: self.is_assigned.then_some(&*self.client_id),
             topic_alias_maximum: above_zero(options.topic_alias_maximum),
             server_keep_alive,
-            authentication_method: self.authentication.as_ref().map(|it| it.method.name()),
+            authentication_method: self.method(),
             authentication_data: self.final_auth_data.as_deref(),
             ..ConnAck::default()
         };

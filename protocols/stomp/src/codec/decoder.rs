@@ -21,7 +21,6 @@ const USUAL_HEAD: usize = 2048;
 ///
 /// Consumes whatever is complete: line ends between frames, header lines and bodies. At most one unfinished line or body is
 /// left in the input, and no octet of it is scanned twice.
-#[derive(Debug)]
 pub struct Decoder {
     limits: Limits,
     version: Version,
@@ -44,6 +43,16 @@ pub struct Decoder {
     body: Bytes,
     /// The octets of a streamed body that have been returned.
     streamed: usize,
+}
+
+/// Shows no headers, since one may be a passcode.
+impl std::fmt::Debug for Decoder {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Decoder")
+            .field("stage", &self.stage)
+            .field("command", &self.command)
+            .finish_non_exhaustive()
+    }
 }
 
 /// The result of [`Decoder::poll`].

@@ -30,12 +30,12 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The limits before the login: enough for a CONNECT with a token as its passcode, and too little for ten thousand
+    /// The limits before the login: enough for a CONNECT with a token of 32 KiB as its passcode, and too little for ten thousand
     /// sockets to exhaust the broker's memory.
     pub const BEFORE_LOGIN: Self = Self {
         headers: 64,
-        line: 16 * 1024,
-        head: 32 * 1024,
+        line: 36 * 1024,
+        head: 48 * 1024,
         body: 1024,
         streamed_from: usize::MAX,
         streamed: 0,
