@@ -7,7 +7,13 @@ use super::Prefixes;
 
 /// `selector` and the condition that `property` is absent or names one of `roles`.
 pub fn add(selector: &str, property: &str, roles: &BTreeSet<String>) -> String {
-    let property = format!("\"{}\"", property.replace('"', "\"\""));
+    let prefixes = Prefixes::of(selector);
+    // With `hyphenated_props:`, Artemis reads no quoted identifier.
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
+    let property = match prefixes.hyphenated && property.chars().all(is_plain) {
+        true => property.to_owned(),
+        false => format!("\"{}\"", property.replace('"', "\"\"")),
+    };
     let roles = Vec::from_iter(roles.iter().map(|role| role.replace('\'', "''")));
     let condition = match roles.is_empty() {
         true => format!("{property} IS NULL"),
@@ -16,7 +22,7 @@ pub fn add(selector: &str, property: &str, roles: &BTreeSet<String>) -> String {
             roles.join("','")
         ),
     };
-    match selector.split_at(Prefixes::of(selector).length) {
+    match selector.split_at(prefixes.length) {
         (_, "") => condition,
         (prefixes, expression) => format!("{prefixes}{condition} AND ({expression})"),
     }
@@ -49,5 +55,9 @@ mod tests {
             assert_eq!(selects, [true, true, true, false], "{selector}");
         }
         assert_eq!(add("", "r", &BTreeSet::new()), "\"r\" IS NULL");
+        assert_eq!(
+            add("hyphenated_props:a-b=1", "r", &BTreeSet::new()),
+            "hyphenated_props:r IS NULL AND (a-b=1)"
+        );
     }
 }
