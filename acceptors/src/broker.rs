@@ -360,7 +360,7 @@ fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, S
     let label = line::thread_label();
     runtime::Builder::new_multi_thread()
         .worker_threads(options.workers.max(1))
-        .max_blocking_threads(options.login.concurrency.max(1) + 4)
+        .max_blocking_threads(options.login.concurrency.max(1) + 6)
         .thread_keep_alive(Duration::from_secs(2))
         .thread_name("hind-worker")
         .thread_stack_size(1 << 20)

@@ -44,6 +44,13 @@ impl Certificate {
         &self.subject
     }
 
+    /// The whole certificate.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn der(&self) -> &[u8] {
+        &self.der
+    }
+
     /// The URIs among the alternative names.
     #[must_use]
     pub fn uris(&self) -> &[String] {

@@ -7,9 +7,8 @@ mod coordinator;
 mod etcd;
 mod file;
 mod file_lock;
-mod http_agent;
 #[doc(hidden)]
-pub mod kubernetes;
+pub use hind_http_client::kubernetes;
 mod lease;
 mod lock;
 mod voter_link;

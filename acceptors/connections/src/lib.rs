@@ -19,10 +19,14 @@ pub mod login;
 #[doc(hidden)]
 pub mod login_throttle;
 #[doc(hidden)]
+pub mod login_verdict;
+#[doc(hidden)]
 pub mod outgoing;
 pub mod peer;
 pub mod runtime;
 pub mod session_permits;
 pub mod socket;
+#[doc(hidden)]
+pub mod token;
 #[doc(hidden)]
 pub mod vote_server;

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use hind_model::event::{Event, Refusal};
 use hind_model::id::Ticket;
@@ -17,11 +17,16 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::Semaphore;
 
+use crate::login_verdict::{Accepted, Expiry, Reply, Resume, Verdict};
 use crate::runtime::mailbox::Mailbox;
 use crate::session_permits::SessionPermits;
+use crate::token;
 
 #[doc(hidden)]
 pub use crate::compat::login::*;
+
+/// Checks of tokens that may run at once, beside [`LoginOptions::concurrency`] others.
+const TOKEN_SLOTS: usize = 2;
 
 /// The options of a [`LoginChecker`].
 #[derive(Clone)]
@@ -80,6 +85,13 @@ pub trait Authenticator: Send + Sync {
     /// No login module accepts the client.
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected>;
 
+    /// As [`Self::check`], but tells when the login expires, and does not wait for a provider. `replies` is empty at the first
+    /// call for a login, and is kept between the calls.
+    #[doc(hidden)]
+    fn decide(&self, applicant: &Applicant, _replies: &mut Vec<Reply>) -> Verdict {
+        self.check(applicant).into()
+    }
+
     /// The challenge-response mechanisms, such as SCRAM.
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         Vec::new()
@@ -117,11 +129,13 @@ pub struct UserFile {
 pub struct Rejected;
 
 /// Runs an [`Authenticator`] for a bounded number of logins at a time. It caches successful logins, and delays the response to
-/// failed ones.
+/// failed ones. A login that waits for a provider holds neither a slot nor a thread.
 pub struct LoginChecker {
     options: LoginOptions,
     methods: Arc<[Arc<dyn Method>]>,
     slots: Semaphore,
+    /// Tokens queue apart, so that a burst of them delays no login with a password.
+    token_slots: Semaphore,
     cache: Mutex<LoginCache>,
 }
 
@@ -138,6 +152,7 @@ impl LoginChecker {
     pub fn new(options: LoginOptions) -> Self {
         Self {
             slots: Semaphore::new(options.concurrency.max(1)),
+            token_slots: Semaphore::new(TOKEN_SLOTS),
             cache: Mutex::new(LoginCache::default()),
             methods: options.authenticator.methods().into(),
             options,
@@ -164,9 +179,11 @@ impl LoginChecker {
     /// The number of cached logins that are not too old.
     #[doc(hidden)]
     pub fn cached_logins(&self) -> usize {
-        let (cache, now) = (self.cache.lock(), Instant::now());
-        let ages = cache.logins.values().map(|it| now.duration_since(it.since));
-        ages.filter(|age| *age < self.options.cache_for).count()
+        let cache = self.cache.lock();
+        let logins = cache.logins.values();
+        logins
+            .filter(|it| it.is_fresh(self.options.cache_for))
+            .count()
     }
 
     /// Forgets all cached logins.
@@ -184,6 +201,19 @@ impl LoginChecker {
         mailbox: Arc<Mailbox>,
         rejected: impl FnOnce(Option<String>) + Send + 'static,
     ) {
+        self.check_expiring(login, certificate, mailbox, rejected, |_, _| {});
+    }
+
+    /// As [`Self::check`]. Just before [`Event::LoggedIn`] is posted, `admitted` is called with the login's expiry.
+    #[doc(hidden)]
+    pub fn check_expiring(
+        self: &Arc<Self>,
+        login: Login,
+        certificate: Option<Arc<Certificate>>,
+        mailbox: Arc<Mailbox>,
+        rejected: impl FnOnce(Option<String>) + Send + 'static,
+        admitted: impl FnOnce(&Mailbox, Option<Expiry>) + Send + 'static,
+    ) {
         let applicant = Applicant {
             credentials: login.credentials,
             certificate,
@@ -195,46 +225,61 @@ impl LoginChecker {
             Some(End::Proven(_)) | None => false,
         };
         let proven = match login.exchanged {
-            Some(End::Proven(identity)) => Some(identity),
+            Some(End::Proven(identity)) => Some(identity.into()),
             _ if is_refuted => None,
             _ => self.cached(&applicant),
         };
-        if let Some(identity) = proven {
-            answer(&mailbox, self.admit(ticket, identity, takes_over));
+        if let Some(accepted) = proven {
+            self.admit(&mailbox, ticket, accepted, takes_over, admitted);
             return;
         }
         let (checker, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
         drop(mailbox);
         tokio::spawn(async move {
-            let user = applicant.credentials.user.clone();
+            let user = applicant.credentials.user.as_deref();
+            let user = user.map(|it| token::redacted(it).to_owned());
             let certificate = applicant.certificate.clone();
             let found = match is_refuted {
                 true => Some(Err(Rejected)),
-                false => checker.authenticate(applicant, &connection).await,
+                false => checker.authenticate(applicant, Some(&connection)).await,
             };
             let Some(found) = found else { return };
-            let event = match found {
-                Ok(identity) => checker.admit(ticket, identity, takes_over),
+            match found {
+                Ok(accepted) => {
+                    if let Some(mailbox) = connection.upgrade() {
+                        checker.admit(&mailbox, ticket, accepted, takes_over, admitted);
+                    }
+                }
                 Err(Rejected) => {
                     rejected(user.clone());
                     tokio::time::sleep(checker.options.failure_delay).await;
                     let subject = certificate.map(|it| it.subject().to_owned());
                     let refusal = Refusal::NotAuthenticated { user, subject };
-                    Event::Refused(Some(ticket), refusal)
+                    if let Some(mailbox) = connection.upgrade() {
+                        answer(&mailbox, Event::Refused(Some(ticket), refusal));
+                    }
                 }
-            };
-            if let Some(mailbox) = connection.upgrade() {
-                answer(&mailbox, event);
             }
         });
     }
 
     /// Applies the session limit to an authenticated user.
-    fn admit(&self, ticket: Ticket, identity: Identity, takes_over: Option<Arc<str>>) -> Event {
-        match self.options.seats.take(identity, takes_over) {
-            Ok(identity) => Event::LoggedIn(ticket, identity),
+    fn admit(
+        &self,
+        mailbox: &Mailbox,
+        ticket: Ticket,
+        accepted: Accepted,
+        takes_over: Option<Arc<str>>,
+        admitted: impl FnOnce(&Mailbox, Option<Expiry>),
+    ) {
+        let event = match self.options.seats.take(accepted.identity, takes_over) {
+            Ok(identity) => {
+                admitted(mailbox, accepted.expiry);
+                Event::LoggedIn(ticket, identity)
+            }
             Err(refusal) => Event::Refused(Some(ticket), refusal),
-        }
+        };
+        answer(mailbox, event);
     }
 
     /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
@@ -242,23 +287,52 @@ impl LoginChecker {
     async fn authenticate(
         self: &Arc<Self>,
         applicant: Applicant,
-        connection: &Weak<Mailbox>,
-    ) -> Option<Result<Identity, Rejected>> {
-        // The semaphore is never closed.
-        let _slot = self.slots.acquire().await.ok()?;
-        connection.upgrade()?;
-        Some(self.ask_modules(applicant).await)
+        connection: Option<&Weak<Mailbox>>,
+    ) -> Option<Result<Accepted, Rejected>> {
+        let slots = match applicant.credentials.password.as_deref() {
+            Some(password) if token::is_jwt(password) => &self.token_slots,
+            _ => &self.slots,
+        };
+        let mut check = Check {
+            applicant,
+            replies: Vec::new(),
+            resume: None,
+            generation: None,
+        };
+        loop {
+            // The semaphores are never closed.
+            let slot = slots.acquire().await.ok()?;
+            if connection.is_some_and(|it| it.strong_count() == 0) {
+                return None;
+            }
+            let checker = Arc::clone(self);
+            let asked =
+                tokio::task::spawn_blocking(move || (checker.ask_modules(&mut check), check));
+            let asked = asked.await;
+            drop(slot);
+            match asked {
+                Ok((Verdict::Accepted(accepted), _)) => return Some(Ok(accepted)),
+                Ok((Verdict::Pending(pending), rest)) => {
+                    check = Check {
+                        resume: Some(pending.await),
+                        ..rest
+                    }
+                }
+                // A panic in a login module rejects the login.
+                Ok((Verdict::Rejected, _)) | Err(_) => return Some(Err(Rejected)),
+            }
+        }
     }
 
     /// Authenticates a client of the web server, which holds no session permit. The caller delays a refusal by
     /// [`Self::failure_delay`].
     #[doc(hidden)]
     pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Option<Identity> {
-        if let Some(identity) = self.cached(&applicant) {
-            return Some(identity);
-        }
-        let _slot = self.slots.acquire().await.ok()?;
-        self.ask_modules(applicant).await.ok()
+        let accepted = match self.cached(&applicant) {
+            Some(accepted) => accepted,
+            None => self.authenticate(applicant, None).await?.ok()?,
+        };
+        Some(accepted.identity)
     }
 
     #[doc(hidden)]
@@ -266,20 +340,23 @@ impl LoginChecker {
         self.options.failure_delay
     }
 
-    async fn ask_modules(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Rejected> {
-        let checker = Arc::clone(self);
-        let asked = tokio::task::spawn_blocking(move || {
-            let authenticator = &checker.options.authenticator;
-            let generation = authenticator.generation();
-            let identity = authenticator.check(&applicant)?;
-            checker.add_to_cache(&applicant, &identity, generation);
-            Ok(identity)
-        });
-        // A panic in a login module rejects the login.
-        asked.await.unwrap_or(Err(Rejected))
+    /// Continues a check until it ends or has to wait for a provider. It may block.
+    fn ask_modules(&self, check: &mut Check) -> Verdict {
+        let authenticator = &self.options.authenticator;
+        let generation = *check
+            .generation
+            .get_or_insert_with(|| authenticator.generation());
+        check
+            .replies
+            .extend(check.resume.take().map(|resume| resume()));
+        let verdict = authenticator.decide(&check.applicant, &mut check.replies);
+        if let Verdict::Accepted(accepted) = &verdict {
+            self.add_to_cache(&check.applicant, accepted, generation);
+        }
+        verdict
     }
 
-    fn cached(&self, applicant: &Applicant) -> Option<Identity> {
+    fn cached(&self, applicant: &Applicant) -> Option<Accepted> {
         if self.options.cache_size == 0 {
             return None;
         }
@@ -289,17 +366,27 @@ impl LoginChecker {
             .get(applicant, generation, self.options.cache_for)
     }
 
-    fn add_to_cache(&self, applicant: &Applicant, identity: &Identity, generation: u64) {
+    fn add_to_cache(&self, applicant: &Applicant, accepted: &Accepted, generation: u64) {
         if self.options.cache_size > 0 {
             let mut cache = self.cache.lock();
             cache.put(
                 applicant,
-                identity.clone(),
+                accepted.clone(),
                 generation,
                 self.options.cache_size,
             );
         }
     }
+}
+
+/// A login that the modules have not decided yet.
+struct Check {
+    applicant: Applicant,
+    replies: Vec<Reply>,
+    /// Gives the reply of the module that was waited for.
+    resume: Option<Resume>,
+    /// That of the users when the first module was asked.
+    generation: Option<u64>,
 }
 
 fn answer(mailbox: &Mailbox, event: Event) {
@@ -320,9 +407,16 @@ type Fingerprint = (u64, u64);
 
 #[derive(Debug)]
 struct CachedLogin {
-    identity: Identity,
+    accepted: Accepted,
     generation: u64,
     since: Instant,
+}
+
+impl CachedLogin {
+    fn is_fresh(&self, age: Duration) -> bool {
+        let expiry = self.accepted.expiry;
+        self.since.elapsed() < age && expiry.is_none_or(|it| SystemTime::now() < it.at)
+    }
 }
 
 impl LoginCache {
@@ -336,16 +430,15 @@ impl LoginCache {
         (self.keys.0.hash_one(both), self.keys.1.hash_one(both))
     }
 
-    fn get(&self, applicant: &Applicant, generation: u64, age: Duration) -> Option<Identity> {
+    fn get(&self, applicant: &Applicant, generation: u64, age: Duration) -> Option<Accepted> {
         let found = self.logins.get(&self.fingerprint(applicant))?;
-        (found.generation == generation && found.since.elapsed() < age)
-            .then(|| found.identity.clone())
+        (found.generation == generation && found.is_fresh(age)).then(|| found.accepted.clone())
     }
 
-    fn put(&mut self, applicant: &Applicant, identity: Identity, generation: u64, capacity: usize) {
+    fn put(&mut self, applicant: &Applicant, accepted: Accepted, generation: u64, capacity: usize) {
         let fingerprint = self.fingerprint(applicant);
         let cached = CachedLogin {
-            identity,
+            accepted,
             generation,
             since: Instant::now(),
         };
@@ -415,7 +508,7 @@ mod tests {
         let age = Duration::from_secs(60);
         let mut cache = LoginCache::default();
         for user in ["a", "b", "c"] {
-            cache.put(&applicant(user, "secret"), Identity::default(), 1, 2);
+            cache.put(&applicant(user, "secret"), Identity::default().into(), 1, 2);
         }
         let is_cached = |cache: &LoginCache, user, generation, age| {
             cache
@@ -428,5 +521,15 @@ mod tests {
         assert!(!is_cached(&cache, "c", 1, Duration::ZERO), "it is too old");
         let wrong = applicant("c", "guess");
         assert!(cache.get(&wrong, 1, age).is_none());
+        let expiry = Some(Expiry {
+            at: SystemTime::now(),
+            closes: false,
+        });
+        let expired = Accepted {
+            expiry,
+            ..Identity::default().into()
+        };
+        cache.put(&applicant("c", "secret"), expired, 1, 2);
+        assert!(!is_cached(&cache, "c", 1, age), "its token has expired");
     }
 }

@@ -1,8 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The login modules: properties files, certificates, guests, LDAP and SCRAM.
+//! The login modules: properties files, certificates, guests, LDAP, SCRAM, OpenID Connect, Kubernetes and HTTP.
 #![forbid(unsafe_code)]
 
 mod compat;
+mod decision;
+mod http;
+mod kubernetes;
 mod ldap;
 pub mod login_modules;
+#[cfg(test)]
+mod mutation;
+mod oidc;
+mod provider;
+mod request_queue;
 mod scram;

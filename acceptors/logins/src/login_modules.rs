@@ -13,9 +13,12 @@ use hind_config::properties_file::PropertiesFile;
 use hind_config::security::authentication::{
     self, Answer, Asked, Outcome, Reason, Subject, Tables,
 };
+use hind_config::security::login_chain::{Chain, Module};
 use hind_config::security::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
 use hind_config::security::users::{UserFiles, UserTable};
 use hind_connections::login::{Applicant, Authenticator, Rejected, UserFile};
+use hind_connections::login_verdict::{Accepted, Pending, Reply, Verdict};
+use hind_connections::token;
 use hind_ha::cluster::ClusterUser;
 use hind_logging::catalogue::security;
 use hind_logging::quota::Quota;
@@ -24,7 +27,11 @@ use hind_model::security::user::{Credentials, Identity};
 use hind_tls::{Client, FileStamp};
 use parking_lot::Mutex;
 
+use crate::decision::{self, Decision};
+use crate::http::HttpModule;
+use crate::kubernetes::KubernetesModule;
 use crate::ldap;
+use crate::oidc::OidcModule;
 use crate::scram;
 
 #[doc(hidden)]
@@ -41,7 +48,7 @@ impl Authenticator for Open {
 
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
         let credentials = &applicant.credentials;
-        let user = credentials.user.as_deref().unwrap_or_default().into();
+        let user = token::redacted(credentials.user.as_deref().unwrap_or_default()).into();
         Ok(Identity {
             user,
             roles: Arc::default(),
@@ -96,6 +103,13 @@ impl Authenticator for WithClusterUser {
         })
     }
 
+    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
+        match applicant.credentials.user == self.user.user {
+            true => self.check(applicant).into(),
+            false => self.others.decide(applicant, replies),
+        }
+    }
+
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
     }
@@ -138,6 +152,13 @@ impl Authenticator for Dual {
         }
     }
 
+    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
+        match applicant.certificate {
+            Some(_) => self.certificates.decide(applicant, replies),
+            None => self.others.decide(applicant, replies),
+        }
+    }
+
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
     }
@@ -155,7 +176,9 @@ impl Authenticator for Dual {
 /// A realm with its users and roles, read again when the files change.
 #[derive(Debug)]
 pub struct RealmAuthenticator {
-    realm: Realm,
+    realm: Chain,
+    /// One for each link of the chain.
+    modules: Vec<OpenModule>,
     /// The base of relative file names: the folder of login.config.
     folder: PathBuf,
     read: Mutex<LoadedFiles>,
@@ -164,6 +187,34 @@ pub struct RealmAuthenticator {
     quota: Quota,
     methods: Vec<Arc<dyn Method>>,
     directory_tls: Option<Client>,
+}
+
+/// A [`Module`] with its connections and caches.
+#[derive(Debug)]
+enum OpenModule {
+    Basic(LoginModule),
+    Oidc(Arc<OidcModule>),
+    Kubernetes(Arc<KubernetesModule>),
+    Http(Arc<HttpModule>),
+}
+
+/// What login modules take from their instance.
+#[doc(hidden)]
+pub struct Surroundings<'a> {
+    /// The base of relative file names: the folder of login.config.
+    pub folder: &'a Path,
+    /// The stores for TLS to directories and providers; `None`: the system's trust store.
+    pub tls: Option<&'a Client>,
+    /// System properties and environment variables.
+    pub variables: &'a dyn Fn(&str) -> Option<String>,
+}
+
+impl std::fmt::Debug for Surroundings<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Surroundings")
+            .field("folder", &self.folder)
+            .finish_non_exhaustive()
+    }
 }
 
 #[derive(Debug, Default)]
@@ -184,6 +235,32 @@ impl RealmAuthenticator {
     /// # Errors
     /// A file cannot be read or understood; the text names it. A missing file counts as empty, as in Artemis.
     pub fn open(realm: Realm, folder: &Path) -> io::Result<Self> {
+        let surroundings = Surroundings {
+            folder,
+            tls: None,
+            variables: &|_| None,
+        };
+        Self::of_chain(realm.into(), &surroundings)
+    }
+
+    /// As [`Self::open`], with every kind of module. [`Authenticator::check`] then rejects a login that has to wait for a
+    /// provider; [`Authenticator::decide`] does not.
+    #[doc(hidden)]
+    pub fn of_chain(realm: Chain, surroundings: &Surroundings<'_>) -> io::Result<Self> {
+        let folder = surroundings.folder;
+        let mut modules = Vec::new();
+        for link in realm.links() {
+            modules.push(match &link.module {
+                Module::Basic(module) => OpenModule::Basic(module.clone()),
+                Module::Oidc(it) => OpenModule::Oidc(OidcModule::open(it, surroundings)?),
+                Module::Kubernetes(it) => {
+                    OpenModule::Kubernetes(KubernetesModule::open(it, surroundings)?)
+                }
+                Module::Http(it) => {
+                    OpenModule::Http(HttpModule::open(it, &realm.name, surroundings)?)
+                }
+            });
+        }
         let mut read = LoadedFiles::default();
         for module in realm.files() {
             let stamp = stamp(folder, module);
@@ -199,12 +276,13 @@ impl RealmAuthenticator {
         Ok(Self {
             methods,
             realm,
+            modules,
             folder: folder.to_owned(),
             read: Mutex::new(read),
             generation: AtomicU64::new(0),
             guest_warned: AtomicBool::new(false),
             quota: Quota::default(),
-            directory_tls: None,
+            directory_tls: surroundings.tls.cloned(),
         })
     }
 
@@ -269,46 +347,102 @@ impl RealmAuthenticator {
     /// Warns once that a failed login was admitted as a guest. Artemis does that silently.
     fn warn_of_guest(&self, user: Option<&str>, why: authentication::Reason) {
         if !self.guest_warned.swap(true, Ordering::Relaxed) {
-            let user = user.unwrap_or("(none)");
+            let user = user.map_or("(none)", token::redacted);
             security::GUEST_LOGIN.log(format!(
                 "The login of user {user} failed ({why}), but GuestLoginModule admitted the client as a guest. To refuse \
                  such clients, remove that module from login.config (logged once)"
             ));
         }
     }
+
+    fn log_refused_token(&self, applicant: &Applicant, replies: &[Reply]) {
+        let problems = Vec::from_iter(replies.iter().filter_map(|it| it.problem.as_deref()));
+        let is_token = applicant
+            .credentials
+            .password
+            .as_deref()
+            .is_some_and(|it| token::redacted(it) != it);
+        if is_token && !problems.is_empty() && self.quota.admits("", "token", 10).is_some() {
+            security::TOKEN_REFUSED.log(format!(
+                "Refused a token in security domain {}: {}. Check the client's token and login.config",
+                self.realm.name,
+                problems.join("; ")
+            ));
+        }
+    }
+
+    fn ask(
+        &self,
+        module: &OpenModule,
+        what: Asked<'_>,
+        applicant: &Applicant,
+        tables: &Tables,
+    ) -> Result<Reply, Pending> {
+        let credentials = &applicant.credentials;
+        let answer = match (module, what) {
+            (OpenModule::Basic(LoginModule::Ldap(ldap)), _) => {
+                self.query_directory(ldap, what, credentials)
+            }
+            (OpenModule::Basic(module), Asked::Roles(user)) => {
+                authentication::roles(module, tables, user)
+            }
+            (OpenModule::Basic(module), Asked::Who) => {
+                authentication::ask(module, tables, &borrowed(applicant))
+            }
+            (_, Asked::Roles(_)) => Answer::Ignored,
+            (OpenModule::Oidc(module), _) => return module.ask(applicant),
+            (OpenModule::Kubernetes(module), _) => {
+                return module.ask(credentials.password.as_deref());
+            }
+            (OpenModule::Http(module), _) => return module.ask(applicant),
+        };
+        Ok(answer.into())
+    }
+}
+
+fn borrowed(applicant: &Applicant) -> authentication::Credentials<'_> {
+    authentication::Credentials {
+        user: applicant.credentials.user.as_deref(),
+        password: applicant.credentials.password.as_deref(),
+        certificate: applicant.certificate.as_deref().map(|it| Subject {
+            name: it.subject(),
+            uris: it.uris(),
+        }),
+    }
 }
 
 impl Authenticator for RealmAuthenticator {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
-        let credentials = &applicant.credentials;
+        match self.decide(applicant, &mut Vec::new()) {
+            Verdict::Accepted(accepted) => Ok(accepted.identity),
+            Verdict::Rejected | Verdict::Pending(_) => Err(Rejected),
+        }
+    }
+
+    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
         let tables = self.tables();
-        let certificate = applicant.certificate.as_deref();
-        let asked = authentication::Credentials {
-            user: credentials.user.as_deref(),
-            password: credentials.password.as_deref(),
-            certificate: certificate.map(|it| Subject {
-                name: it.subject(),
-                uris: it.uris(),
-            }),
-        };
-        let ask = |module: &LoginModule, what: Asked<'_>| match (module, what) {
-            (LoginModule::Ldap(ldap), _) => self.query_directory(ldap, what, credentials),
-            (_, Asked::Roles(user)) => authentication::roles(module, &tables, user),
-            (_, Asked::Who) => authentication::ask(module, &tables, &asked),
-        };
-        match authentication::authenticate(&self.realm, asked.user.is_some(), ask) {
-            Outcome::Accepted(identity) => {
+        let ask = |index, what: Asked<'_>| self.ask(&self.modules[index], what, applicant, &tables);
+        match decision::decide(&self.realm, applicant, replies, ask) {
+            Ok(Decision {
+                outcome: Outcome::Accepted(identity),
+                expiry,
+            }) => {
                 if let Some(why) = identity.guest_despite {
-                    self.warn_of_guest(asked.user, why);
+                    self.warn_of_guest(applicant.credentials.user.as_deref(), why);
                 }
-                Ok(Identity {
+                let identity = Identity {
                     user: identity.user.into(),
                     roles: Arc::new(identity.roles),
                     is_member: false,
                     seat: None,
-                })
+                };
+                Verdict::Accepted(Accepted { identity, expiry })
             }
-            Outcome::Refused(_) => Err(Rejected),
+            Ok(_) => {
+                self.log_refused_token(applicant, replies);
+                Verdict::Rejected
+            }
+            Err(pending) => Verdict::Pending(pending),
         }
     }
 
@@ -318,13 +452,23 @@ impl Authenticator for RealmAuthenticator {
 
     fn reads_certificates(&self) -> bool {
         use LoginModule::{ExternalCertificate, TextFileCertificate};
-        let mut modules = self.realm.entries.iter().map(|entry| &entry.module);
-        modules.any(|it| matches!(it, TextFileCertificate(_) | ExternalCertificate(_)))
+        use OpenModule::{Basic, Http, Oidc};
+        let mut modules = self.modules.iter();
+        modules.any(|it| {
+            matches!(
+                it,
+                Basic(TextFileCertificate(_) | ExternalCertificate(_)) | Oidc(_) | Http(_)
+            )
+        })
     }
 
     fn generation(&self) -> u64 {
         self.refresh(&mut self.read.lock());
-        self.generation.load(Ordering::Acquire)
+        let of_roles_files = self.modules.iter().map(|module| match module {
+            OpenModule::Kubernetes(module) => module.generation(),
+            _ => 0,
+        });
+        self.generation.load(Ordering::Acquire) + of_roles_files.sum::<u64>()
     }
 
     fn user_files(&self) -> Vec<UserFile> {

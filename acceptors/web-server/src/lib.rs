@@ -92,7 +92,7 @@ impl ServerThread {
     /// The system refuses the thread.
     pub fn start(options: WebOptions) -> io::Result<Self> {
         let runtime = runtime::Builder::new_current_thread()
-            .max_blocking_threads(options.login.concurrency + 2)
+            .max_blocking_threads(options.login.concurrency + 4)
             .thread_keep_alive(Duration::from_secs(2))
             .thread_name("hind-web-task")
             .enable_all()

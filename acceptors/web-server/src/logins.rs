@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hind_connections::login::{Applicant, LoginChecker};
 use hind_connections::login_throttle::Attempt;
+use hind_connections::token;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
 use hind_model::security::user::{Credentials, Identity};
@@ -85,5 +86,8 @@ impl Host for Client {
 
 /// As much of a client's user name as the log shows.
 pub(super) fn logged_name(user: &str) -> String {
-    user.chars().take(LOGGED_NAME_MAX).collect()
+    token::redacted(user)
+        .chars()
+        .take(LOGGED_NAME_MAX)
+        .collect()
 }

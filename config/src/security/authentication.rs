@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Authentication of a client's credentials against a security domain, by the rules of JAAS.
 
+use crate::security::login_chain::{Chain, Module};
 use crate::security::login_config::{
     ControlFlag, ExternalCertificateLogin, GuestLogin, LoginModule, PropertiesLogin, Realm,
 };
@@ -147,15 +148,42 @@ pub fn authenticate(
     named: bool,
     mut ask: impl FnMut(&LoginModule, Asked<'_>) -> Answer,
 ) -> Outcome {
+    let entries = &realm.entries;
+    let modules = entries.iter().map(|it| (Some(&it.module), it.flag));
+    walk(modules, named, |index, asked| {
+        ask(&entries[index].module, asked)
+    })
+}
+
+/// As [`authenticate`], for every kind of module. `ask` gets the module's index in the chain.
+#[doc(hidden)]
+pub fn authenticate_chain(
+    chain: &Chain,
+    named: bool,
+    ask: impl FnMut(usize, Asked<'_>) -> Answer,
+) -> Outcome {
+    let modules = chain.links().iter().map(|link| match &link.module {
+        Module::Basic(module) => (Some(module), link.flag),
+        _ => (None, link.flag),
+    });
+    walk(modules, named, ask)
+}
+
+/// `modules` has `None` for those that are not basic.
+fn walk<'a>(
+    modules: impl Iterator<Item = (Option<&'a LoginModule>, ControlFlag)>,
+    named: bool,
+    mut ask: impl FnMut(usize, Asked<'_>) -> Answer,
+) -> Outcome {
     let mut accepted: Option<Identity> = None;
     let (mut required_failure, mut other_failure) = (None, None);
     let mut users: Vec<String> = Vec::new();
     // A module, and the index in `users` of a user whose roles it is asked for.
-    let mut role_requests: Vec<(&LoginModule, usize)> = Vec::new();
-    for entry in &realm.entries {
-        let answer = ask(&entry.module, Asked::Who);
-        let earlier = users_to_add_roles_for(&entry.module, &answer, &users);
-        role_requests.extend(earlier.into_iter().map(|user| (&entry.module, user)));
+    let mut role_requests: Vec<(usize, usize)> = Vec::new();
+    for (index, (module, flag)) in modules.enumerate() {
+        let answer = ask(index, Asked::Who);
+        let earlier = users_to_add_roles_for(module, &answer, &users);
+        role_requests.extend(earlier.into_iter().map(|user| (index, user)));
         match answer {
             Answer::Yes { user, roles, guest } => {
                 if !users.contains(&user) {
@@ -167,11 +195,11 @@ pub fn authenticate(
                     guest_despite: other_failure.filter(|_| guest && named),
                 });
                 identity.roles.extend(roles);
-                if entry.flag == ControlFlag::Sufficient && required_failure.is_none() {
+                if flag == ControlFlag::Sufficient && required_failure.is_none() {
                     break;
                 }
             }
-            Answer::No(reason) => match entry.flag {
+            Answer::No(reason) => match flag {
                 ControlFlag::Requisite => {
                     return Outcome::Refused(required_failure.unwrap_or(reason));
                 }
@@ -198,11 +226,15 @@ pub fn authenticate(
 }
 
 /// Indexes into the authenticated users, of which `earlier` are known when the module has answered.
-fn users_to_add_roles_for(module: &LoginModule, answer: &Answer, earlier: &[String]) -> Vec<usize> {
+fn users_to_add_roles_for(
+    module: Option<&LoginModule>,
+    answer: &Answer,
+    earlier: &[String],
+) -> Vec<usize> {
     let all = 0..earlier.len();
     match (module, answer) {
         // A directory that only supplies roles may stand before the module that authenticates.
-        (LoginModule::Ldap(ldap), _) if !ldap.authenticates && earlier.is_empty() => vec![0],
+        (Some(LoginModule::Ldap(ldap)), _) if !ldap.authenticates && earlier.is_empty() => vec![0],
         (_, Answer::No(Reason::NoDirectory)) => Vec::new(),
         (_, Answer::Yes { user, .. }) => all.filter(|index| earlier[*index] != *user).collect(),
         _ => all.collect(),

@@ -11,11 +11,12 @@ use crate::error::{ConfigError, Level};
 use crate::file_error::FileError;
 use crate::nearest::nearest;
 pub use crate::security::ldap_servers::LdapServer;
+use crate::security::login_chain::{Chain, Link, Module};
 use crate::security::login_grammar::{self, WrittenModule, WrittenRealm};
+use crate::security::login_modules::Unusable;
 pub use crate::security::login_modules::{
     ExternalCertificateLogin, GuestLogin, LdapLogin, LoginModule, PropertiesLogin,
 };
-use crate::security::login_modules::{Unusable, resolve};
 use crate::security::login_notes;
 
 /// The domain that JAAS uses in the place of one that is not defined.
@@ -105,10 +106,10 @@ impl LoginConfig {
                 format!("security domain '{name}' is not defined here; '{FALLBACK}' applies");
             warnings.push(FileError::at(1, 1, message));
         }
-        let is_usable = self.realm(name).is_ok();
+        let is_usable = self.chain(name).is_ok();
         for written in &domain.modules {
             let fault = |message| FileError::at(written.line, written.column, message);
-            match resolve(written, &mut warnings) {
+            match Module::resolve(written, &mut warnings) {
                 Ok(module) => notes.extend(login_notes::notes(written, &module)),
                 Err(Unusable::Inert) => warnings.push(fault(
                     "AuditLoginModule has no effect: the audit log records logins without it"
@@ -128,8 +129,23 @@ impl LoginConfig {
     /// The modules of a domain, or all its faults.
     ///
     /// A module that Hind lacks is skipped if its failure would decide nothing (`sufficient`, `optional`) and another
-    /// module identifies users.
+    /// module identifies users. A module that is no [`LoginModule`] counts as lacking.
     pub fn realm(&self, name: &str) -> Result<Realm, Vec<FileError>> {
+        let chain = self.resolve(name, Module::resolve_basic)?;
+        Ok(Realm::clone(&chain))
+    }
+
+    /// As [`Self::realm`], with every kind of module.
+    #[doc(hidden)]
+    pub fn chain(&self, name: &str) -> Result<Chain, Vec<FileError>> {
+        self.resolve(name, Module::resolve)
+    }
+
+    fn resolve(
+        &self,
+        name: &str,
+        resolve: fn(&WrittenModule, &mut Vec<FileError>) -> Result<Module, Unusable>,
+    ) -> Result<Chain, Vec<FileError>> {
         let Some(written) = self.domain(name) else {
             let known: Vec<&str> = self.realm_names().collect();
             let message = format!(
@@ -145,7 +161,7 @@ impl LoginConfig {
         let (mut entries, mut errors, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
         for module in &written.modules {
             match resolve(module, &mut Vec::new()) {
-                Ok(resolved) => entries.push(RealmEntry {
+                Ok(resolved) => entries.push(Link {
                     module: resolved,
                     flag: module.flag,
                     line: module.line,
@@ -162,11 +178,7 @@ impl LoginConfig {
                 Err(Unusable::Faults(faults)) => errors.extend(faults),
             }
         }
-        if errors.is_empty()
-            && entries
-                .iter()
-                .all(|entry| matches!(entry.module, LoginModule::Guest(_)))
-        {
+        if errors.is_empty() && entries.iter().all(|entry| entry.module.is_guest()) {
             errors = skipped;
         }
         if errors.is_empty() && entries.is_empty() {
@@ -177,8 +189,7 @@ impl LoginConfig {
         if !errors.is_empty() {
             return Err(errors);
         }
-        let name = name.to_owned();
-        Ok(Realm { name, entries })
+        Ok(Chain::new(name.to_owned(), entries))
     }
 }
 
@@ -307,15 +318,15 @@ activemq {
     #[test]
     fn a_module_that_is_not_built_refuses_only_the_domain_that_uses_it() {
         let text = CREATED.to_owned()
-            + "\noidc {\n  org.apache.activemq.artemis.spi.core.security.jaas.OIDCLoginModule required\n  x=y;\n};\n";
+            + "\ninvm {\n  org.apache.activemq.artemis.spi.core.security.jaas.InVMLoginModule required\n  x=y;\n};\n";
         let config = LoginConfig::parse(&text, &nothing).expect("grammar");
         assert!(config.realm("activemq").is_ok());
-        let errors = config.realm("oidc").expect_err("not built");
+        let errors = config.realm("invm").expect_err("not built");
         assert_eq!((errors[0].line, errors[0].column), (18, 3));
         assert!(
             errors[0]
                 .message
-                .contains("OIDCLoginModule is not supported yet; refusing to start")
+                .contains("InVMLoginModule is not supported yet; refusing to start")
         );
     }
 

@@ -9,24 +9,25 @@ use crate::properties_file::bean_boolean;
 use crate::security::ldap_servers::LdapServer;
 use crate::security::login_grammar::{WrittenModule, WrittenOption, hint};
 use crate::security::masked;
+use crate::security::provider_logins::HTTP_MODULE;
 use crate::security::secrets::{is_default_codec, key_of};
 use crate::value;
 
-const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
+pub(crate) const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
 /// Login modules that Artemis ships and this broker does not have yet.
-const UNSUPPORTED: [&str; 7] = [
+const UNSUPPORTED: [&str; 5] = [
     "AbstractPrincipalLoginModule",
     "CertificateLoginModule",
     "InVMLoginModule",
     "Krb5LoginModule",
-    "KubernetesLoginModule",
-    "OIDCLoginModule",
     "PrincipalConversionLoginModule",
 ];
 
 /// Those that it has.
-const SUPPORTED: [&str; 8] = [
+const SUPPORTED: [&str; 10] = [
+    "KubernetesLoginModule",
+    "OIDCLoginModule",
     "AuditLoginModule",
     "PropertiesLoginModule",
     "GuestLoginModule",
@@ -48,7 +49,12 @@ const CREDENTIALS_INVALIDATE: &str = "credentialsInvalidate";
 const URI_PREFIX: &str = "sanUriRolePrefix";
 
 /// Options without which a module admits more clients than the operator meant, or exposes their passwords.
-const SECURITY: [&str; 7] = [
+const SECURITY: [&str; 12] = [
+    "audience",
+    "closeOnExpiry",
+    "ignoreTokenReviewRoles",
+    "requireOAuth2MTLS",
+    "requiredClaims",
     CREDENTIALS_INVALIDATE,
     "authenticateUser",
     "authentication",
@@ -171,11 +177,7 @@ pub(crate) fn resolve(
 ) -> Result<LoginModule, Unusable> {
     let fault = |message: String| FileError::at(written.line, written.column, message);
     let short = written.class.strip_prefix(PACKAGE);
-    let mut options = Options {
-        written,
-        errors: Vec::new(),
-        warnings,
-    };
+    let mut options = Options::new(written, warnings);
     let module = match short {
         Some("PropertiesLoginModule") => Some(LoginModule::Properties(options.properties())),
         Some("SCRAMPropertiesLoginModule") => Some(LoginModule::Scram(options.properties())),
@@ -200,14 +202,23 @@ pub(crate) fn resolve(
                 "login module {known} is not supported yet"
             )));
         }
+        Some(known) if SUPPORTED.contains(&known) => {
+            return Err(Unusable::Missing(format!(
+                "login module {known} is not available to this program"
+            )));
+        }
         _ => {
             let class = &written.class;
             let known = || UNSUPPORTED.into_iter().chain(SUPPORTED);
             let simple = class.rsplit('.').next().unwrap_or(class);
             let meant = near_miss(simple, SUPPORTED).or_else(|| nearest(short?, known()));
-            return Err(match meant {
+            let meant = meant.map(|name| format!("{PACKAGE}{name}"));
+            // A site's own class may have the same simple name.
+            let is_ours = short.is_some() || simple == class;
+            let is_http = is_ours && simple.eq_ignore_ascii_case("HttpLoginModule");
+            return Err(match is_http.then(|| HTTP_MODULE.to_owned()).or(meant) {
                 Some(name) => Unusable::Faults(vec![fault(format!(
-                    "unknown login module {class}; did you mean {PACKAGE}{name}?"
+                    "unknown login module {class}; did you mean {name}?"
                 ))]),
                 None => Unusable::Missing(format!(
                     "login module {class} is a Java class that Hind cannot load"
@@ -215,30 +226,43 @@ pub(crate) fn resolve(
             });
         }
     };
-    match module {
-        Some(module) if options.errors.is_empty() => Ok(module),
-        _ => Err(Unusable::Faults(options.errors)),
-    }
+    options.finish(module)
 }
 
 /// The options of one module, and what is wrong with them.
-struct Options<'a> {
-    written: &'a WrittenModule,
-    errors: Vec<FileError>,
-    warnings: &'a mut Vec<FileError>,
+pub(crate) struct Options<'a> {
+    pub(crate) written: &'a WrittenModule,
+    pub(crate) errors: Vec<FileError>,
+    pub(crate) warnings: &'a mut Vec<FileError>,
 }
 
-impl Options<'_> {
-    fn text(&self, name: &str) -> Option<String> {
+impl<'a> Options<'a> {
+    pub(crate) fn new(written: &'a WrittenModule, warnings: &'a mut Vec<FileError>) -> Self {
+        Self {
+            written,
+            errors: Vec::new(),
+            warnings,
+        }
+    }
+
+    /// The module that was read from these options, unless they have errors.
+    pub(crate) fn finish<T>(self, module: Option<T>) -> Result<T, Unusable> {
+        match module {
+            Some(module) if self.errors.is_empty() => Ok(module),
+            _ => Err(Unusable::Faults(self.errors)),
+        }
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Option<String> {
         let found = self.written.option(name);
         found.map(|found| found.value.clone())
     }
 
-    fn flag(&self, name: &str) -> bool {
+    pub(crate) fn flag(&self, name: &str) -> bool {
         self.written.flag_option(name)
     }
 
-    fn required(&mut self, name: &str) -> Option<String> {
+    pub(crate) fn required(&mut self, name: &str) -> Option<String> {
         let value = self.text(name);
         if value.is_none() {
             let short = self.written.class.trim_start_matches(PACKAGE);
@@ -250,8 +274,12 @@ impl Options<'_> {
     }
 
     /// Reports options that the module does not have, and flags that are neither true nor false.
-    fn only(&mut self, known: &[&str]) {
-        const FLAGS: [&str; 9] = [
+    pub(crate) fn only(&mut self, known: &[&str]) {
+        const FLAGS: [&str; 13] = [
+            "allowPlainJWT",
+            "closeOnExpiry",
+            "ignoreTokenReviewRoles",
+            "requireOAuth2MTLS",
             "reload",
             "debug",
             "decrypt",

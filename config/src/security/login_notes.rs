@@ -3,11 +3,13 @@
 
 use crate::error::Level;
 use crate::file_error::FileError;
+use crate::security::login_chain::Module;
 use crate::security::login_config::{LdapLogin, LdapServer, LoginModule};
 use crate::security::login_grammar::{WrittenModule, WrittenOption};
+use crate::security::login_modules::PACKAGE;
 
 /// One note for each option of the module whose value Hind does not follow. Those that affect security are warnings.
-pub(crate) fn notes(written: &WrittenModule, module: &LoginModule) -> Vec<(Level, FileError)> {
+pub(crate) fn notes(written: &WrittenModule, module: &Module) -> Vec<(Level, FileError)> {
     let note = |option: &WrittenOption| {
         let (level, reason) = reason(option, module)?;
         let message = format!("{} has no effect: {reason}", option.name);
@@ -16,14 +18,14 @@ pub(crate) fn notes(written: &WrittenModule, module: &LoginModule) -> Vec<(Level
     written.options.iter().filter_map(note).collect()
 }
 
-fn reason(option: &WrittenOption, module: &LoginModule) -> Option<(Level, &'static str)> {
+fn reason(option: &WrittenOption, module: &Module) -> Option<(Level, &'static str)> {
     let is_true = option.value.eq_ignore_ascii_case("true");
     Some(match (option.name.as_str(), module) {
         ("debug", _) if is_true => (
             Level::Info,
             "login modules write no debug output; the audit log records logins",
         ),
-        ("reload", LoginModule::Guest(_)) if is_true => {
+        ("reload", Module::Basic(LoginModule::Guest(_))) if is_true => {
             (Level::Info, "GuestLoginModule reads no files")
         }
         ("decrypt", _) if is_true => (
@@ -34,7 +36,21 @@ fn reason(option: &WrittenOption, module: &LoginModule) -> Option<(Level, &'stat
             Level::Warn,
             "subjects always match regardless of spaces around separators and the case of keywords",
         ),
-        (name, LoginModule::Ldap(ldap)) => return ldap_reason(name, &option.value, ldap),
+        ("tlsVersion", Module::Oidc(_)) if !["TLS", "TLSv1.3"].contains(&&*option.value) => (
+            Level::Info,
+            "TLS 1.3 is used if the provider has it, and otherwise TLS 1.2",
+        ),
+        ("userPrincipalClass" | "rolePrincipalClass", Module::Oidc(_))
+            if !option.value.starts_with(PACKAGE) =>
+        {
+            (
+                Level::Info,
+                "users and roles are names, and Hind loads no Java classes",
+            )
+        }
+        (name, Module::Basic(LoginModule::Ldap(ldap))) => {
+            return ldap_reason(name, &option.value, ldap);
+        }
         _ => return None,
     })
 }

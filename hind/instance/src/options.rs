@@ -6,11 +6,12 @@ use crate::failure::Failure;
 use crate::instance::Instance;
 use crate::realms::Realms;
 use crate::user_files;
+use crate::variables;
 use hind_acceptors::auth::login::Authenticator;
-use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
+use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator, Surroundings};
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::startup::assembly;
-use hind_config::security::login_config::Realm;
+use hind_config::security::login_chain::Chain;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -68,10 +69,14 @@ pub fn all_modules(
 fn modules(
     instance: &Instance,
     realms: &Realms,
-    realm: &Realm,
+    realm: &Chain,
 ) -> Result<Arc<dyn Authenticator>, Failure> {
-    let modules = RealmAuthenticator::open(realm.clone(), &instance.login_folder());
+    let surroundings = Surroundings {
+        folder: &instance.login_folder(),
+        tls: realms.directory_tls.as_ref(),
+        variables: &|name| variables::variable(instance, name),
+    };
+    let modules = RealmAuthenticator::of_chain(realm.clone(), &surroundings);
     let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
-    let tls = realms.directory_tls.clone();
-    Ok(Arc::new(modules.with_directory_tls(tls)))
+    Ok(Arc::new(modules))
 }

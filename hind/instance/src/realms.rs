@@ -9,6 +9,7 @@ use hind_config::BrokerProperties;
 use hind_config::file_error::FileError;
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::Security;
+use hind_config::security::login_chain::Chain;
 use hind_config::security::login_config::{
     ControlFlag, LoginConfig, LoginModule, PropertiesLogin, Realm, RealmEntry,
 };
@@ -22,12 +23,12 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct Realms {
     /// The default realm.
-    pub first: Realm,
+    pub first: Chain,
     /// The realm for clients with a certificate.
-    pub certificates: Option<Realm>,
+    pub certificates: Option<Chain>,
     /// The realms of acceptors with a `securityDomain` or a `saslLoginConfigScope`.
-    pub acceptors: Vec<Realm>,
-    /// The stores for `ldaps://` connections; `None`: the system's trust store.
+    pub acceptors: Vec<Chain>,
+    /// The stores for TLS to directories and providers; `None`: the system's trust store.
     pub directory_tls: Option<hind_tls::Client>,
 }
 
@@ -46,7 +47,7 @@ pub fn load<'a>(
     else {
         // The basic security manager applies to every acceptor, whatever domain that names.
         let realms = Realms {
-            first: basic(instance),
+            first: basic(instance).into(),
             certificates: None,
             acceptors: Vec::new(),
             directory_tls: None,
@@ -79,7 +80,7 @@ pub fn load<'a>(
         });
         let mut notes: Vec<Remark> = notes.collect();
         let realm = config
-            .realm(domain)
+            .chain(domain)
             .map_err(|errors| Remark::of_file_all(path, &errors));
         let realm =
             realm.and_then(|realm| check_users(instance, &realm, &mut notes).map(|()| realm));
@@ -90,13 +91,13 @@ pub fn load<'a>(
     };
     let first = realm(domain);
     let certificates = certificate_domain.as_deref().and_then(&mut realm);
-    let acceptors: Vec<Realm> = acceptors.filter_map(&mut realm).collect();
+    let acceptors: Vec<Chain> = acceptors.filter_map(&mut realm).collect();
     let mut directory_tls = None;
     if first
         .iter()
         .chain(&certificates)
         .chain(&acceptors)
-        .any(Realm::uses_ldaps)
+        .any(Chain::uses_default_trust)
     {
         match directory_tls::open(instance, remarks) {
             Ok(tls) => directory_tls = tls,

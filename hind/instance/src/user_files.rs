@@ -39,7 +39,7 @@ impl UserFilesOnDisk {
             .map(|bytes| PropertiesFile::decode(&bytes))
             .map_err(|error| Failure::io("read", &login_config, &error))?;
         let realm = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
-            .and_then(|config| config.realm(&domain))
+            .and_then(|config| config.chain(&domain))
             .map_err(|errors| Failure::file(&login_config, &errors))?;
         Self::of_realm(instance, &realm)
     }

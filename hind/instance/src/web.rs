@@ -9,7 +9,6 @@ use hind_acceptors::http::{LoginRules, SiteOptions};
 use hind_acceptors::system::memory::Memory;
 use hind_config::security::bootstrap::Security;
 use hind_config::security::bootstrap::web::{AppKind, Web};
-use hind_config::security::login_config::LoginModule;
 use hind_config::{BrokerProperties, Level, Settings};
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,9 +102,7 @@ fn console_realm(
         Ok(mut realms) => {
             // A guest module would admit a wrong password, usually with the administrator's role.
             for realm in std::iter::once(&mut realms.first).chain(&mut realms.certificates) {
-                realm
-                    .entries
-                    .retain(|entry| !matches!(entry.module, LoginModule::Guest(_)));
+                realm.remove_guests();
             }
             Some(realms)
         }

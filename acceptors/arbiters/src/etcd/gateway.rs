@@ -7,10 +7,9 @@ use std::time::{Duration, Instant};
 
 use hind_connections::connector::resolver::Resolver;
 use hind_ha::policy::Etcd;
+use hind_http_client::agent as http_agent;
 use hind_tls::Pem;
 use serde_json::{Value, json};
-
-use crate::http_agent;
 
 /// How long an endpoint may take before the next one is tried.
 const TIMEOUT: Duration = Duration::from_millis(700);

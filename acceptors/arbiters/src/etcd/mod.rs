@@ -19,12 +19,12 @@ use hind_connections::connector::resolver::Resolver;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::policy::Etcd;
+use hind_http_client::agent as http_agent;
 use hind_tls::Pem;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::lock::{Request, granted};
-use crate::http_agent;
 use gateway::Gateway;
 
 /// When to look again at a lock that another broker holds.

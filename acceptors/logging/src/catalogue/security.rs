@@ -35,4 +35,15 @@ subject! {
         meaning: "An acceptor lists a SCRAM mechanism, but its realm has no `SCRAMPropertiesLoginModule`, so SCRAM is not \
             offered.",
         action: "Add the module to the realm that `saslLoginConfigScope` names.";
+    TOKEN_REFUSED = HIND2120, Warn,
+        meaning: "A client's token was refused. The line gives the reason, never the token. At most 10 lines a minute for each \
+            security domain.",
+        action: "Give the client a valid token, or correct the option that the line names. See \
+            [Token logins](../guides/token-logins.md).";
+    KEYS_UNAVAILABLE = HIND2121, Warn,
+        meaning: "The keys of an OpenID Connect provider cannot be fetched. Keys that were fetched earlier stay in force.",
+        action: "Check the provider, and `provider` and `caCertificate` in `login.config`.";
+    PROVIDER_FAILED = HIND2122, Warn,
+        meaning: "The Kubernetes API server or an HTTP login service gave no usable answer, so its module refused a login.",
+        action: "Correct the cause that the line names.";
 }

@@ -6,7 +6,7 @@ use crate::commands::user;
 use crate::failure::Failure;
 use hind_acceptors::options::{HostAnswer, InstanceFiles, News, UserRequest};
 use hind_config::broker::connection_routers::ConnectionRouter;
-use hind_config::security::login_config::Realm;
+use hind_config::security::login_chain::Chain;
 use hind_instance::configuration::{self, Remark};
 use hind_instance::user_files::UserFilesOnDisk;
 use hind_instance::variables;
@@ -24,7 +24,7 @@ const EXPORT: &str = "broker_config_as_properties.txt";
 pub struct ManagedFiles {
     pub broker: Arc<BrokerFiles>,
     /// The default realm; `None` if security is disabled.
-    pub realm: Option<Realm>,
+    pub realm: Option<Chain>,
 }
 
 impl InstanceFiles for ManagedFiles {

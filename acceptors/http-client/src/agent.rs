@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The HTTP client for etcd and Kubernetes: `ureq` with Hind's [`Resolver`] and certificate checks, and without a proxy.
+//! `ureq` with Hind's certificate checks, and without a proxy or redirects.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -17,22 +17,41 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
+/// As many as the requests that a login module runs at once.
+const IDLE_CONNECTIONS_MAX: usize = 16;
+
 /// An agent whose requests take at most `timeout` and never wait for a name lookup.
-pub(crate) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {
-    let config = Agent::config_builder()
-        .timeout_global(Some(timeout))
-        .http_status_as_error(false)
-        .proxy(None);
+pub fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {
     let client = match pem {
         Some(pem) => Client::from_pem(pem).map_err(|error| error.to_string()),
         None => Err("TLS is not configured".to_owned()),
     };
+    with_resolver(timeout, client, Cached(resolver.clone()))
+}
+
+/// An agent whose requests take at most `timeout`, including the name lookup. An error in `tls` fails each `https` request.
+pub fn resolving_agent(timeout: Duration, tls: Result<Client, String>) -> Agent {
+    with_resolver(timeout, tls, DefaultResolver::default())
+}
+
+fn with_resolver(
+    timeout: Duration,
+    client: Result<Client, String>,
+    resolver: impl resolver::Resolver,
+) -> Agent {
+    let config = Agent::config_builder()
+        .timeout_global(Some(timeout))
+        .http_status_as_error(false)
+        .max_redirects(0)
+        .max_idle_connections(IDLE_CONNECTIONS_MAX)
+        .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
+        .proxy(None);
     let connector = ().chain(TcpConnector::default()).chain(TlsConnector(client));
-    Agent::with_parts(config.build(), connector, Cached(resolver.clone()))
+    Agent::with_parts(config.build(), connector, resolver)
 }
 
 /// The `host:port` of an endpoint's URL.
-pub(crate) fn server(endpoint: &str) -> Option<String> {
+pub fn server(endpoint: &str) -> Option<String> {
     server_of(&endpoint.parse().ok()?)
 }
 

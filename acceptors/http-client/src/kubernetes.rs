@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Requests to the Kubernetes API server, with the pod's service account.
 //!
-//! Hind needs three requests, so it does not link a client library with the types of the whole API.
+//! Hind needs four requests, so it does not link a client library with the types of the whole API.
 
 use std::time::Duration;
 use std::{fs, io};
@@ -9,11 +9,11 @@ use std::{fs, io};
 use hind_connections::connector::resolver::Resolver;
 use hind_model::ha::kubernetes::{ApiServer, SERVICE_ACCOUNT};
 use hind_tls::Pem;
-use serde_json::Value;
+use serde_json::{Value, json};
 use ureq::http::header::RETRY_AFTER;
 use ureq::http::{HeaderMap, Method, Request};
 
-use crate::http_agent;
+use crate::agent;
 
 const REPLY_BYTES_MAX: u64 = 4 << 20;
 /// How much of an error message is kept.
@@ -21,8 +21,8 @@ const MESSAGE_CHARS_MAX: usize = 400;
 /// The longest `Retry-After` that is obeyed.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 
-/// A client for the objects of one namespace. [`Client::send`] blocks.
-#[derive(Debug)]
+/// A client for the objects of one namespace. Its requests block. Clones share their connections.
+#[derive(Clone, Debug)]
 pub struct Client {
     server: ApiServer,
     namespace: Option<String>,
@@ -52,7 +52,7 @@ pub enum Reply {
 }
 
 impl Client {
-    /// Without a `namespace`, it is that of the service account. Must be called inside a runtime.
+    /// Without a `namespace`, it is that of the service account.
     pub fn new(server: &ApiServer, namespace: Option<&str>, timeout: Duration) -> Self {
         let client = Self {
             server: server.clone(),
@@ -69,7 +69,7 @@ impl Client {
     }
 
     fn address(&self) -> Option<String> {
-        http_agent::server(self.server.url.as_ref()?)
+        agent::server(self.server.url.as_ref()?)
     }
 
     /// Looks the server's name up, which [`Client::send`] does not wait for.
@@ -98,15 +98,54 @@ impl Client {
         body: Option<&Value>,
     ) -> Result<Reply, String> {
         self.retry_after = Duration::ZERO;
-        let server = self.server.url.clone().ok_or(
-            "neither KUBERNETES_SERVICE_HOST nor KUBERNETES_API_URI is set (run the broker in a pod, or set one of them)",
-        )?;
+        let server = self.url()?;
         let namespace = self.namespace()?;
         let (group, resource, name) = match object {
             Object::Lease(name) => ("apis/coordination.k8s.io/v1", "leases", name),
             Object::Pod(name) => ("api/v1", "pods", name),
         };
-        let url = format!("{server}/{group}/namespaces/{namespace}/{resource}/{name}");
+        let path = format!("{group}/namespaces/{namespace}/{resource}/{name}");
+        let (status, content) = self.request(method, &path, body)?;
+        reply(status, &content, resource).map_err(|error| format!("{server}: {error}"))
+    }
+
+    /// Has a client's token reviewed for these audiences, or without any for the server's own. Returns the review's `status`.
+    ///
+    /// # Errors
+    /// The cause. It has nothing of the server's answer, which may repeat the token.
+    pub fn review(&mut self, token: &str, audiences: &[String]) -> Result<Value, String> {
+        let review = json!({
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenReview",
+            "spec": {"token": token, "audiences": audiences},
+        });
+        let path = "apis/authentication.k8s.io/v1/tokenreviews";
+        let (status, content) = self.request(Method::POST, path, Some(&review))?;
+        let review: Value = serde_json::from_slice(&content).unwrap_or_default();
+        let remedy = match status {
+            200 | 201 if review["kind"] == "TokenReview" => return Ok(review["status"].clone()),
+            200 | 201 => " (the reply is no TokenReview)",
+            403 => " (bind the ClusterRole system:auth-delegator to the pod's service account)",
+            other => remedy(other),
+        };
+        Err(format!("{}: HTTP {status}{remedy}", self.url()?))
+    }
+
+    fn url(&self) -> Result<String, &'static str> {
+        self.server.url.clone().ok_or(
+            "neither KUBERNETES_SERVICE_HOST nor KUBERNETES_API_URI is set (run the broker in a pod, or set one of them)",
+        )
+    }
+
+    /// Returns the status and the content of the answer.
+    fn request(
+        &mut self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<(u16, Vec<u8>), String> {
+        let server = self.url()?;
+        let url = format!("{server}/{path}");
         let content_type = match method {
             Method::PATCH => "application/merge-patch+json",
             _ => "application/json",
@@ -128,7 +167,7 @@ impl Client {
         self.retry_after = retry_after(response.status().as_u16(), response.headers());
         let content = response.body_mut().with_config().limit(REPLY_BYTES_MAX);
         let content = content.read_to_vec().map_err(|error| failed(&error))?;
-        reply(response.status().as_u16(), &content, resource).map_err(|error| failed(&error))
+        Ok((response.status().as_u16(), content))
     }
 
     /// Describes the failure, and makes the next request try another address of the server.
@@ -165,7 +204,7 @@ impl Client {
         });
         self.agent.take_if(|(known, _)| *known != pem);
         let (_, agent) = self.agent.get_or_insert_with(|| {
-            let agent = http_agent::agent(self.timeout, pem.as_ref(), &self.resolver);
+            let agent = agent::agent(self.timeout, pem.as_ref(), &self.resolver);
             (pem, agent)
         });
         Ok(agent)
@@ -205,16 +244,17 @@ fn reply(status: u16, content: &[u8], resource: &str) -> Result<Reply, String> {
             let text = String::from_utf8_lossy(content);
             let message = value["message"].as_str().unwrap_or(text.trim());
             let message: String = message.chars().take(MESSAGE_CHARS_MAX).collect();
-            let remedy = match status {
-                401 => " (the service account's token is expired or not of this cluster)",
-                403 => " (allow this in the Role of the pod's service account)",
-                429 => {
-                    " (the API server is overloaded, or a FlowSchema limits the pod's service account)"
-                }
-                _ => "",
-            };
-            Err(format!("HTTP {status}: {message}{remedy}"))
+            Err(format!("HTTP {status}: {message}{}", remedy(status)))
         }
+    }
+}
+
+fn remedy(status: u16) -> &'static str {
+    match status {
+        401 => " (the service account's token is expired or not of this cluster)",
+        403 => " (allow this in the Role of the pod's service account)",
+        429 => " (the API server is overloaded, or a FlowSchema limits the pod's service account)",
+        _ => "",
     }
 }
 

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What an [`Authenticator`](crate::login::Authenticator) decides about a login, including its expiry.
+
+use std::fmt;
+use std::pin::Pin;
+use std::time::SystemTime;
+
+use hind_config::security::authentication::Answer;
+use hind_model::security::user::Identity;
+
+use crate::login::Rejected;
+
+/// When the token of a login stops being accepted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Expiry {
+    /// It includes the tolerated clock skew.
+    pub at: SystemTime,
+    /// Whether the connection is to be closed then (`closeOnExpiry`).
+    pub closes: bool,
+}
+
+/// A successful login.
+#[derive(Clone, Debug)]
+pub struct Accepted {
+    pub identity: Identity,
+    pub expiry: Option<Expiry>,
+}
+
+impl From<Identity> for Accepted {
+    fn from(identity: Identity) -> Self {
+        Self {
+            identity,
+            expiry: None,
+        }
+    }
+}
+
+/// The result of one login module.
+#[derive(Clone, Debug)]
+pub struct Reply {
+    pub answer: Answer,
+    /// Further names of the user, for which later modules add roles.
+    pub aliases: Vec<String>,
+    pub expiry: Option<Expiry>,
+    /// Why the module does not accept the password as a token, for the log.
+    pub problem: Option<String>,
+}
+
+impl From<Answer> for Reply {
+    fn from(answer: Answer) -> Self {
+        Self {
+            answer,
+            aliases: Vec::new(),
+            expiry: None,
+            problem: None,
+        }
+    }
+}
+
+/// The work that a module has left after its provider has answered. It runs on a thread that may block.
+pub type Resume = Box<dyn FnOnce() -> Reply + Send>;
+
+/// Waits for a provider, for a bounded time.
+pub type Pending = Pin<Box<dyn Future<Output = Resume> + Send>>;
+
+/// The result of [`Authenticator::decide`](crate::login::Authenticator::decide).
+pub enum Verdict {
+    Accepted(Accepted),
+    Rejected,
+    /// A module waits for its provider. The caller awaits this, appends the reply to the others, and asks again.
+    Pending(Pending),
+}
+
+impl From<Result<Identity, Rejected>> for Verdict {
+    fn from(checked: Result<Identity, Rejected>) -> Self {
+        checked.map_or(Self::Rejected, |identity| Self::Accepted(identity.into()))
+    }
+}
+
+impl fmt::Debug for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Accepted(accepted) => accepted.fmt(f),
+            Self::Rejected => f.write_str("Rejected"),
+            Self::Pending(_) => f.write_str("Pending"),
+        }
+    }
+}
