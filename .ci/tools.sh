@@ -84,6 +84,7 @@ install_java() {
     done
     maven --file conformance/interop/arbiters/pom.xml dependency:resolve
     maven --file conformance/interop/bodies/pom.xml dependency:resolve
+    maven --file conformance/interop/tracing/pom.xml dependency:resolve
     maven --file conformance/interop/web/pom.xml dependency:resolve
     # The HA suites run side by side and share these classes.
     (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')

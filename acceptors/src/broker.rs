@@ -31,6 +31,7 @@ use hind_startup::options::{BrokerOptions, Protocol};
 use hind_system::allocator;
 use hind_system::clock::Clock;
 use hind_system::signals::Signals;
+use hind_tracing::Exporter;
 use hind_web::status::Monitor;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
@@ -63,6 +64,8 @@ pub struct BrokerHandle {
     /// The lock of the shared store, if there is one.
     store: Option<Arc<StoreLock>>,
     stop: mpsc::UnboundedSender<()>,
+    /// Dropping it exports the last spans.
+    exporter: Option<Exporter>,
 }
 
 impl Broker {
@@ -152,6 +155,7 @@ impl Broker {
             supervisor.routers.configure(&settings.connection_routers);
         }
         let monitor = Arc::clone(&supervisor.monitor);
+        let exporter = settings.and_then(|it| Exporter::start(it, &context));
         let timer = Arc::clone(&turn);
         tokio::spawn(trim_when_worthwhile(Arc::clone(&timer)));
         tokio::spawn(async move { timer.keep_time().await });
@@ -179,6 +183,7 @@ impl Broker {
             disks,
             store,
             stop,
+            exporter,
         })
     }
 }
@@ -453,6 +458,7 @@ impl BrokerHandle {
         if let Some(store) = &self.store {
             store.leave();
         }
+        drop(self.exporter.take());
         if done { ending } else { Ending::Failed }
     }
 

@@ -19,6 +19,8 @@ mod percent;
 pub mod properties_file;
 pub mod security;
 mod settings;
+#[doc(hidden)]
+pub mod tracing;
 mod uri;
 mod value;
 mod vocabulary;

@@ -35,6 +35,7 @@ use crate::broker::{
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
+use crate::tracing::Tracing;
 use crate::vocabulary::Vocabulary;
 use crate::xml::reader::Reader;
 use crate::xml::{Element, Source};
@@ -55,6 +56,9 @@ pub struct Settings {
     pub core_subscription_names: bool,
     /// The acceptors, in the order of the file.
     pub acceptors: Vec<Acceptor>,
+    /// The export of traces; `None` if it is off.
+    #[doc(hidden)]
+    pub tracing: Option<Tracing>,
     /// The connection routers that acceptors can name.
     #[doc(hidden)]
     pub connection_routers: Vec<ConnectionRouter>,
@@ -200,6 +204,7 @@ pub(crate) fn read(
         core_subscription_names,
         lock_coordinators,
         connection_routers,
+        tracing: Tracing::read(&core.position, variables, findings),
         acceptors,
         cluster,
         reported: Reported::read(core, &connectors, findings),

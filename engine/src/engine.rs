@@ -46,6 +46,7 @@ mod scan;
 mod send;
 mod session;
 pub mod summary;
+mod tracing;
 
 use std::collections::BTreeSet;
 
@@ -367,6 +368,9 @@ impl Engine {
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
         self.cx.gate.open_to(position);
+        if let Some(tracer) = &mut self.cx.tracer {
+            tracer.durable(position, turn.now);
+        }
         self.metered(jobs::GATE, |engine| engine.release_held(turn));
     }
 

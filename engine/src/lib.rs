@@ -39,6 +39,7 @@ mod site;
 pub mod state;
 pub mod storage;
 pub mod terminus;
+mod tracer;
 pub mod transaction;
 mod turn;
 pub mod work;

@@ -7,10 +7,11 @@ use bytes::Bytes;
 use hind_model::address::name::split_fqqn;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::{Message, Value, properties};
+use hind_model::time::Now;
 use smallvec::SmallVec;
 
 use crate::context::Context;
-use crate::gate::Held;
+use crate::gate::{Gate, Held};
 use crate::paging::PageStore;
 use crate::paging::store::page_for;
 use crate::queue::Queue;
@@ -22,6 +23,7 @@ use crate::storage::Position;
 use crate::storage::record::{
     DuplicateIdRecord, MessageRecord, PagePlace, PagedRecord, Record, Route,
 };
+use crate::tracer::Tracer;
 use crate::turn::{Turn, Unit};
 
 /// Direct delivery stops at this many events in one turn, and messages are queued instead: a thousand messages for a
@@ -298,6 +300,22 @@ impl Routed {
         }
     }
 
+    /// Reports its queues to the tracer. Its records are durable at `position`.
+    #[inline]
+    pub(crate) fn trace(&self, tracer: &mut Tracer, gate: &Gate, position: Position, now: Now) {
+        let queues = || {
+            let paged = self
+                .paged
+                .iter()
+                .map(|it| it.logged.len() + it.volatile.len());
+            let count = self.logged.len() + self.volatile.len() + paged.sum::<usize>();
+            let is_paged = self.paged.iter().any(|it| !it.logged.is_empty());
+            let is_stored = (is_paged || !self.logged.is_empty()) && position > gate.durable();
+            (count, is_stored.then_some((position, is_paged)))
+        };
+        tracer.routed(&self.message, queues, now);
+    }
+
     /// Completes a send after [`Routed::records`] were committed: adds the message to its pages and volatile queues, and
     /// makes it deliverable once its producer's records are durable.
     pub(crate) fn enqueue(
@@ -311,6 +329,9 @@ impl Routed {
             Some(from) => cx.last_position(from),
             None => turn.storage.appended(),
         };
+        if let Some(tracer) = &mut cx.tracer {
+            self.trace(tracer, &cx.gate, position, turn.now);
+        }
         let id = self.message.id;
         for paged in &self.paged {
             self.put_in_page(cx, pages, from, paged, position, turn);
@@ -357,8 +378,9 @@ pub(crate) fn deliver_directly(
     };
     let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
     let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
-    // Plugins report the deliveries of dispatch.
+    // Plugins and the tracer report the deliveries of dispatch.
     let is_ready = is_ready && has_capacity && !cx.plugins.reports_deliveries();
+    let is_ready = is_ready && !cx.tracer.as_mut().is_some_and(|it| it.is_sampled(message));
     let given = is_ready
         .then(|| queue.deliver_directly(message, turn.now.wall, client_sessions))
         .flatten();

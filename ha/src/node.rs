@@ -24,6 +24,7 @@ use hind_model::id::ConnectionId;
 use hind_model::outgoing::OutgoingId;
 use hind_model::site::SiteSettings;
 use hind_model::time::{Instant, Now};
+use hind_model::trace::{Sampler, Span};
 
 use crate::activation::late_tail::LateTails;
 use crate::activation::stage::Stage;
@@ -150,6 +151,18 @@ impl Node {
     pub fn with_sites(mut self, sites: Arc<SiteSettings>) -> Self {
         self.engine.configure_sites(sites);
         self
+    }
+
+    /// See [`Engine::start_tracing`].
+    #[doc(hidden)]
+    pub fn start_tracing(&mut self, sampler: Sampler, seed: u64) {
+        self.engine.start_tracing(sampler, seed);
+    }
+
+    /// See [`Engine::finished_spans`].
+    #[doc(hidden)]
+    pub fn finished_spans(&mut self) -> Option<&mut Vec<Span>> {
+        self.engine.finished_spans()
     }
 
     /// Runs a turn with one input.

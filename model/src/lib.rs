@@ -29,6 +29,8 @@ pub mod site;
 pub mod terminus;
 pub mod time;
 pub mod topology;
+#[doc(hidden)]
+pub mod trace;
 pub mod uuid;
 pub mod value;
 pub mod xa;

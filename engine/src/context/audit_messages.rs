@@ -3,13 +3,13 @@
 
 use std::fmt;
 
-use hind_model::event::{Delivery, Event};
+use hind_model::event::Delivery;
 use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId};
 use hind_model::message::Message;
 
 use super::Context;
 use crate::audit::AuditLogger;
-use crate::queue::dispatch::Guarded;
+use crate::queue::dispatch::{Guarded, all_deliveries};
 use crate::session::transaction::Operation;
 use crate::turn::Turn;
 
@@ -62,13 +62,8 @@ impl MessageAudit<'_> {
             let message = describe_message(&given.message);
             format!("is consuming a message from {}: {message}", queue.name())
         };
-        let events = turn.events[since..].iter();
-        let given = events.filter_map(|(to, event)| match event {
-            Event::Deliver(delivery) => Some((*to, what(delivery))),
-            _ => None,
-        });
-        let packets = packets.iter().map(|it| (it.to, what(&it.delivery)));
-        let all: Vec<_> = given.chain(packets).collect();
+        let all = all_deliveries(&turn.events[since..], packets);
+        let all = Vec::from_iter(all.map(|(to, delivery)| (to, what(delivery))));
         for (to, what) in all {
             self.cx.audit(LOGGER, 601_501, to, || what, turn);
         }

@@ -38,6 +38,7 @@ use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::Record;
+use crate::tracer::Tracer;
 use crate::turn::Turn;
 use callers::Callers;
 use clients::Checks;
@@ -59,6 +60,8 @@ pub(crate) struct Context {
     pub settings: Arc<ClusteredSettings>,
     /// The options of the built-in plugins.
     pub plugins: Plugins,
+    /// `None` while tracing is off.
+    pub tracer: Option<Box<Tracer>>,
     pub state: State,
     pub gate: Gate,
     /// Boxed, because the map moves its values.
@@ -123,6 +126,7 @@ impl Context {
             plugins: settings.management.plugins(),
             state: State::clustered(settings.clone()),
             settings,
+            tracer: None,
             gate: Gate::default(),
             clients: IndexedMap::default(),
             outgoing: OrderedMap::new(),

@@ -9,6 +9,7 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
+use hind_model::trace::Settlement;
 
 use crate::context::Context;
 use crate::incident::{DeadReason, Incident, REDELIVERIES};
@@ -70,6 +71,9 @@ pub(super) fn redeliver(
         (attempts >= REDELIVERIES).into(),
         turn.now.wall,
     );
+    if let Some(tracer) = &mut router.cx.tracer {
+        tracer.returned(queue, message, Settlement::Failed, turn.now);
+    }
     queue.hold(message);
     let delay = redelivery_delay(&settings, attempts, router.cx.random.number());
     let at = if delay.is_zero() {
@@ -227,6 +231,9 @@ fn move_undelivered(
         1,
         wall,
     );
+    if let Some((tracer, reason)) = router.cx.tracer.as_mut().zip(reason) {
+        tracer.dead_letters(reason);
+    }
     remove_message(router.cx, queue_id, message, why, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
     let is_copied = copies.iter().any(Routed::reaches_a_queue);

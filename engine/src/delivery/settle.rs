@@ -4,6 +4,7 @@
 use hind_model::command::{Deliveries, Outcome, Reject, Settle, Settling};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
+use hind_model::trace::Settlement;
 
 use super::redelivery::{dead_letter, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
@@ -242,6 +243,9 @@ fn release_messages(
 ) {
     for (place, message) in messages.iter().enumerate() {
         if let Some(queue) = cx.state.queues.get_mut(queue_id) {
+            if let Some(tracer) = &mut cx.tracer {
+                tracer.returned(queue, *message, Settlement::Released, turn.now);
+            }
             queue.hold(*message);
             if place == 0 {
                 queue.count_release(*message, turn.now.wall);

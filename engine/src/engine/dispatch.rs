@@ -8,11 +8,12 @@ use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
 
 use super::Engine;
+use super::tracing::trace_deliveries;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::redelivery::expire_message;
 use crate::incident::Incident;
-use crate::queue::dispatch::{Guarded, RoundLimits};
+use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
@@ -105,6 +106,15 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         cx.message_audit()
             .delivered(id, before, &dispatched.packets, turn);
     }
+    if cx.tracer.is_some() {
+        trace_deliveries(
+            cx,
+            id,
+            &turn.events[before..],
+            &dispatched.packets,
+            turn.now,
+        );
+    }
     let reported = cx.plugins.reports_deliveries();
     let reported = reported.then(|| deliveries(&turn.events[before..], &dispatched.packets));
     let expired = dispatched.expired.into_iter();
@@ -133,16 +143,12 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     }
 }
 
-/// The consumers and messages of one dispatch: its events, and the packets that wait for the gate.
+/// The consumers and messages of one dispatch.
 fn deliveries(
     events: &[(ConnectionId, Event)],
     packets: &[Guarded],
 ) -> Vec<(ConsumerKey, Arc<Message>)> {
-    let given = events.iter().filter_map(|(to, event)| match event {
-        Event::Deliver(delivery) => Some((*to, delivery)),
-        _ => None,
-    });
-    let all = given.chain(packets.iter().map(|it| (it.to, &it.delivery)));
+    let all = all_deliveries(events, packets);
     all.map(|(to, it)| ((to, it.consumer), Arc::clone(&it.message)))
         .collect()
 }

@@ -152,7 +152,21 @@ impl Engine {
     }
 
     /// Handles a send without replying.
+    #[inline]
     fn try_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        match self.cx.tracer {
+            None => self.try_untraced_send(from, session, send, turn),
+            Some(_) => self.try_traced_send(from, session, send, turn),
+        }
+    }
+
+    pub(super) fn try_untraced_send(
         &mut self,
         from: ConnectionId,
         session: SessionId,

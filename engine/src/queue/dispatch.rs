@@ -28,6 +28,18 @@ pub struct Guarded {
     pub record: Option<Record>,
 }
 
+/// The deliveries of one dispatch, with their connections: its events, and the packets that wait for the gate.
+pub(crate) fn all_deliveries<'a>(
+    events: &'a [(ConnectionId, Event)],
+    packets: &'a [Guarded],
+) -> impl Iterator<Item = (ConnectionId, &'a Delivery)> {
+    let given = events.iter().filter_map(|(to, event)| match event {
+        Event::Deliver(delivery) => Some((*to, delivery)),
+        _ => None,
+    });
+    given.chain(packets.iter().map(|it| (it.to, &it.delivery)))
+}
+
 /// What a round of dispatching leaves for the engine.
 #[derive(Debug, Default)]
 pub struct Dispatched {

@@ -36,6 +36,11 @@ pub(crate) fn remove_message(
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
+    if let Some(tracer) = &mut cx.tracer
+        && let Some(queue) = cx.state.queues.get(queue_id)
+    {
+        tracer.departed(queue, message, why, turn.now);
+    }
     if why == Departure::Acknowledged {
         cx.log_acknowledged(queue_id, message, turn);
     }

@@ -16,6 +16,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Send;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
+use hind_model::time::Now;
 use smallvec::IntoIter;
 
 use super::limit_expiration;
@@ -163,15 +164,20 @@ impl FanOuts {
     /// Takes over the queues of a message whose arrival has begun and whose records were committed.
     pub(super) fn begin_enqueuing(
         &mut self,
-        cx: &Context,
+        cx: &mut Context,
         from: ConnectionId,
         routed: &mut Routed,
+        now: Now,
     ) {
+        let position = cx.last_position(from);
+        if let Some(tracer) = &mut cx.tracer {
+            routed.trace(tracer, &cx.gate, position, now);
+        }
         self.enqueuing.push_back(Enqueuing {
             from,
             message: routed.message.clone(),
             scheduled: routed.scheduled,
-            position: cx.last_position(from),
+            position,
             logged: std::mem::take(&mut routed.logged).into_iter(),
             volatile: std::mem::take(&mut routed.volatile).into_iter(),
             waiting: Vec::new(),

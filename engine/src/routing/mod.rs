@@ -228,7 +228,7 @@ impl Router<'_> {
         if is_fan_out {
             self.own
                 .fan_outs
-                .begin_enqueuing(self.cx, from, &mut routed);
+                .begin_enqueuing(self.cx, from, &mut routed, turn.now);
         }
         routed.enqueue(self.cx, self.pages, Some(from), turn);
     }

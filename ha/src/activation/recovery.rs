@@ -178,7 +178,9 @@ impl Recovery<'_> {
         self.startup
             .judge_damage(damage, self.pair.is_some(), effects)?;
         let sites = self.engine.site_settings();
-        *self.engine = settings::new_engine(self.settings, self.seed);
+        let anew = settings::new_engine(self.settings, self.seed);
+        let mut damaged = std::mem::replace(self.engine, anew);
+        self.engine.inherit_tracing(&mut damaged);
         self.engine.configure_sites(sites);
         *self.storage = Storage::new(self.settings.journal.clone());
         let salvage = Salvage::new(self.startup.segments().to_vec(), self.checkpoint.written());

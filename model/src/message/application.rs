@@ -42,7 +42,12 @@ impl<'a> ApplicationProperties<'a> {
 
     /// The first property with this name, unless it is one of [`ApplicationProperties::unread`].
     pub fn get(self, wanted: &str) -> Option<Value<'a>> {
-        let (name, value) = self.pairs().find(|(name, _)| *name == wanted.as_bytes())?;
+        self.find(|name| name == wanted.as_bytes())
+    }
+
+    /// Like [`ApplicationProperties::get`], for the first name that `wanted` accepts.
+    pub(super) fn find(self, wanted: impl Fn(&[u8]) -> bool) -> Option<Value<'a>> {
+        let (name, value) = self.pairs().find(|(name, _)| wanted(name))?;
         simple(value).filter(|_| !is_reserved(name))
     }
 
@@ -80,7 +85,7 @@ impl<'a> ApplicationProperties<'a> {
 }
 
 /// Whether the engine or a protocol may look up or remove a property with this name.
-fn is_reserved(name: &[u8]) -> bool {
+pub(super) fn is_reserved(name: &[u8]) -> bool {
     let prefixes: [&[u8]; 4] = [b"_", b"JMS", b"mqtt.", NATIVE_MESSAGE_ID.as_bytes()];
     prefixes.iter().any(|prefix| name.starts_with(prefix))
 }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Sets properties of the broker so that the consumers of every protocol see them, and see no others by those names.
 
+use super::application::is_reserved;
 use super::properties::MQTT_USER_PROPERTY;
-use super::{ApplicationProperties, Message, PropertiesBuilder, Value};
+use super::{ApplicationProperties, Message, Original, PropertiesBuilder, Value};
 use crate::value::amqp::descriptor::{APPLICATION_PROPERTIES, PROPERTIES};
 use crate::value::amqp::raw;
 
@@ -16,7 +17,7 @@ pub enum BrokerValue<'a> {
     Time(u64),
 }
 
-/// A name that starts with `_`, and its new value; `None` removes the property.
+/// A name and its new value; `None` removes the property.
 type Change<'a> = (&'a str, Option<BrokerValue<'a>>);
 
 impl Message {
@@ -26,7 +27,9 @@ impl Message {
         let size = self.properties.encoded().len() + 48 * changes.len();
         let mut properties = PropertiesBuilder::with_capacity(size);
         properties.extend(&self.properties, |name| !changed(changes, shown_name(name)));
-        for (name, value) in changes {
+        let is_in_place = (self.original.as_ref()).is_some_and(Original::has_properties_in_place);
+        let is_copied = |name: &str| !is_in_place || is_reserved(name.as_bytes());
+        for (name, value) in changes.iter().filter(|(name, _)| is_copied(name)) {
             match *value {
                 Some(BrokerValue::Text(text)) => properties.push(name, Value::Text(text)),
                 Some(BrokerValue::Time(at)) => properties.push(name, Value::Long(long(at))),

@@ -286,6 +286,13 @@ impl Message {
         self.properties.get(name).or_else(|| self.lent().get(name))
     }
 
+    /// The first of those whose name `wanted` accepts.
+    #[inline]
+    pub(crate) fn find_carried(&self, wanted: impl Fn(&[u8]) -> bool) -> Option<Value<'_>> {
+        let own = self.properties.find(&wanted);
+        own.or_else(|| self.original.as_ref()?.properties().find(&wanted))
+    }
+
     /// About how long they are together, in bytes.
     pub fn carried_size(&self) -> usize {
         self.properties.encoded().len() + self.lent().size()

@@ -289,9 +289,15 @@ impl Properties {
 
     /// The value of the first property of that name.
     pub fn get(&self, name: &str) -> Option<Value<'_>> {
+        self.find(|key| key == name.as_bytes())
+    }
+
+    /// The value of the first property whose name `wanted` accepts.
+    #[inline]
+    pub(super) fn find(&self, wanted: impl Fn(&[u8]) -> bool) -> Option<Value<'_>> {
         // The engine looks up several properties that most messages lack, so other values are skipped without decoding.
         let mut cursor = Cursor::new(&self.0);
-        while read_key(&mut cursor)? != name.as_bytes() {
+        while !wanted(read_key(&mut cursor)?) {
             skip_value(&mut cursor).ok()?;
         }
         read_value(&mut cursor)

@@ -22,6 +22,7 @@ use hind_model::message::properties::{
 use hind_model::message::reply_to::ReplyKind;
 use hind_model::message::{self, Kind, Message, Original, PropertiesBuilder};
 use hind_model::time::Now;
+use hind_model::trace::{TRACE_PARENT, TRACE_STATE};
 use hind_model::uuid::Uuid;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
@@ -262,6 +263,9 @@ fn engine_properties(
     builder.finish()
 }
 
+/// The annotation in which the tracers of Qpid JMS and Proton keep a map with the trace context.
+const QPID_TRACE_CONTEXT: &str = "x-opt-qpid-tracestate";
+
 fn annotations(
     sections: &Sections<'_>,
     known: Annotations,
@@ -283,6 +287,25 @@ fn annotations(
             Encoder::new(&mut encoded).value(&value);
             push(&format!("{ANNOTATION}{name}"), &encoded, builder);
         }
+        match value {
+            Value::Map(entries) if name == QPID_TRACE_CONTEXT => {
+                pairs(&entries).for_each(|entry| trace_context(entry, sections, builder));
+            }
+            value => trace_context((name, value), sections, builder),
+        }
+    }
+}
+
+/// Copies a trace context from the annotations to the property in which other protocols have it, unless that is set.
+fn trace_context(
+    (name, value): (&str, Value<'_>),
+    sections: &Sections<'_>,
+    builder: &mut PropertiesBuilder,
+) {
+    if let (TRACE_PARENT | TRACE_STATE, Value::String(text)) = (name, value)
+        && ApplicationProperties::of(sections.bare).get(name).is_none()
+    {
+        builder.push(name, message::Value::Text(text));
     }
 }
 

@@ -12,6 +12,7 @@ use hind_ha::status::NodeStatus;
 use hind_model::id::ConnectionId;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::ScaleDownGroups;
+use hind_model::trace::{Sampler, Span};
 
 /// The node as the runtime sees it: it takes inputs and appends effects.
 pub trait NodeInterface: Send {
@@ -58,6 +59,14 @@ pub trait NodeInterface: Send {
     fn take_throttles(&mut self, _report: &mut dyn FnMut(ConnectionId, bool)) {}
     /// Reports each answer to an [`Input::Query`].
     fn take_answers(&mut self, _report: &mut dyn FnMut(Answered)) {}
+    /// Makes spans for the messages that the sampler chooses.
+    #[doc(hidden)]
+    fn start_tracing(&mut self, _sampler: Sampler, _seed: u64) {}
+    /// The spans that are still to be exported.
+    #[doc(hidden)]
+    fn finished_spans(&mut self) -> Option<&mut Vec<Span>> {
+        None
+    }
     /// An estimate of the memory in use, in bytes.
     fn footprint(&self) -> u64 {
         0
@@ -115,6 +124,14 @@ impl NodeInterface for Node {
 
     fn take_answers(&mut self, report: &mut dyn FnMut(Answered)) {
         Node::take_answers(self).for_each(report);
+    }
+
+    fn start_tracing(&mut self, sampler: Sampler, seed: u64) {
+        Node::start_tracing(self, sampler, seed);
+    }
+
+    fn finished_spans(&mut self) -> Option<&mut Vec<Span>> {
+        Node::finished_spans(self)
     }
 
     fn footprint(&self) -> u64 {

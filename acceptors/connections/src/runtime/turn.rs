@@ -26,6 +26,7 @@ use hind_model::id::ConnectionId;
 use hind_model::management::{Answer, Caller, Fault, Query};
 use hind_model::time::Instant;
 use hind_model::topology::{ScaleDownGroups, Topology};
+use hind_model::trace::{Sampler, Span};
 use hind_system::clock::Clock;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
@@ -109,6 +110,10 @@ pub struct Turn {
     broken: AtomicBool,
 }
 
+/// Takes all spans of a turn. It is called under the node's lock, and must not wait.
+#[doc(hidden)]
+pub type ExportSpans = Box<dyn Fn(&mut Vec<Span>) + Send>;
+
 struct LockedNode {
     node: Box<dyn NodeInterface>,
     effects: Effects,
@@ -117,6 +122,7 @@ struct LockedNode {
     inputs: Vec<Input>,
     woken: Vec<Waker>,
     other_brokers: OtherBrokers,
+    export_spans: Option<ExportSpans>,
 }
 
 impl fmt::Debug for Turn {
@@ -148,6 +154,7 @@ impl Turn {
                 inputs: Vec::new(),
                 woken: Vec::new(),
                 other_brokers: OtherBrokers::default(),
+                export_spans: None,
             }),
             inbox: Mutex::new(Inbox::default()),
             clock,
@@ -167,6 +174,14 @@ impl Turn {
             scale_down_groups: Mutex::default(),
             broken: AtomicBool::new(false),
         }
+    }
+
+    /// Traces the messages that `sampler` chooses. Call it before the first input.
+    #[doc(hidden)]
+    pub fn start_tracing(&self, sampler: Sampler, seed: u64, export: ExportSpans) {
+        let mut locked = self.locked.lock();
+        locked.node.start_tracing(sampler, seed);
+        locked.export_spans = Some(export);
     }
 
     /// Queues an input for the node, and runs the turn unless another thread is running it.
@@ -403,6 +418,11 @@ impl Turn {
         });
         let mut report = |(ticket, answer): Answered| self.queries.answer(ticket, answer);
         locked.node.take_answers(&mut report);
+        if let Some(export) = &locked.export_spans
+            && let Some(spans) = locked.node.finished_spans().filter(|it| !it.is_empty())
+        {
+            export(spans);
+        }
         let deferred = !effects.doors.is_empty()
             || !effects.notices.is_empty()
             || !effects.turnings.is_empty()

@@ -9,6 +9,7 @@
 //! | `HIND10xx` | start, stop and supervision |
 //! | `HIND11xx` | configuration and reload |
 //! | `HIND12xx` | log files |
+//! | `HIND13xx` | tracing |
 //! | `HIND20xx` | acceptors and connectors |
 //! | `HIND21xx` | logins and TLS |
 //! | `HIND22xx` | web server |
@@ -89,6 +90,8 @@ pub mod security;
 pub mod server;
 pub(crate) mod sites;
 #[doc(hidden)]
+pub mod tracing;
+#[doc(hidden)]
 pub mod web;
 
 /// All subjects, in the order of their ids.
@@ -96,6 +99,7 @@ pub const SUBJECTS: &[Subject] = &[
     server::SUBJECT,
     configuration::SUBJECT,
     log_files::SUBJECT,
+    tracing::SUBJECT,
     acceptors::SUBJECT,
     security::SUBJECT,
     web::SUBJECT,

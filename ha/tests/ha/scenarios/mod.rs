@@ -67,6 +67,7 @@ mod shared_subscriptions;
 mod slow_consumers;
 mod temporary_watch;
 mod termini;
+mod tracing;
 mod transactions;
 mod undelivered;
 mod wills;

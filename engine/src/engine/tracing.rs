@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Starts the tracer, and passes sends and deliveries to it.
+
+use hind_model::command::Send;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, QueueId, SessionId};
+use hind_model::time::Now;
+use hind_model::trace::{Peer, Sampler, Span};
+
+use super::Engine;
+use crate::context::Context;
+use crate::queue::dispatch::{Guarded, all_deliveries};
+use crate::routing::forwarded::has_headers;
+use crate::routing::target::is_management_request;
+use crate::session::Client;
+use crate::tracer::Tracer;
+use crate::turn::Turn;
+
+impl Engine {
+    /// Makes spans for the messages that `sampler` chooses. The caller must [take them](Self::finished_spans) after each turn.
+    #[doc(hidden)]
+    pub fn start_tracing(&mut self, sampler: Sampler, seed: u64) {
+        self.cx.tracer = Some(Box::new(Tracer::new(sampler, seed)));
+    }
+
+    /// Continues the tracing of an engine that this one replaces.
+    #[doc(hidden)]
+    pub fn inherit_tracing(&mut self, from: &mut Self) {
+        self.cx.tracer = from.cx.tracer.take();
+    }
+
+    /// The spans that are still to be exported.
+    #[doc(hidden)]
+    pub fn finished_spans(&mut self) -> Option<&mut Vec<Span>> {
+        Some(&mut self.cx.tracer.as_mut()?.finished)
+    }
+
+    /// Handles a send without replying, while tracing is on.
+    pub(super) fn try_traced_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        mut send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let is_request = is_management_request(&self.cx.settings, &send);
+        let Some(tracer) = self.cx.tracer.as_mut().filter(|_| !is_request) else {
+            return self.try_untraced_send(from, session, send, turn);
+        };
+        let clients = &self.cx.clients;
+        let is_from_client = |message: &_| {
+            !has_headers(message) && clients.get(from).is_some_and(|it| !it.is_cluster_link)
+        };
+        let span = tracer.begin_send(&mut send.message, is_from_client, turn.now);
+        let is_transacted = send.transaction.is_some();
+        let result = self.try_untraced_send(from, session, send, turn);
+        match (&mut self.cx.tracer, span) {
+            (Some(tracer), Some(span)) => {
+                let peer = peer(self.cx.clients.get(from).map(Box::as_ref));
+                tracer.end_send(*span, peer, is_transacted, result.as_ref().err());
+            }
+            (Some(tracer), None) => tracer.skip_send(),
+            (None, _) => {}
+        }
+        result
+    }
+}
+
+/// Traces the deliveries of one dispatch.
+pub(super) fn trace_deliveries(
+    cx: &mut Context,
+    queue: QueueId,
+    events: &[(ConnectionId, Event)],
+    packets: &[Guarded],
+    now: Now,
+) {
+    let (Some(tracer), Some(queue)) = (&mut cx.tracer, cx.state.queues.get(queue)) else {
+        return;
+    };
+    let spans = tracer.finished.len();
+    for (to, delivery) in all_deliveries(events, packets) {
+        let to = || peer(cx.clients.get(to).map(Box::as_ref));
+        tracer.delivered(queue, (&delivery.message, delivery.attempts), to, now);
+    }
+    cx.state.work.spend_each(tracer.finished.len() - spans);
+}
+
+fn peer(client: Option<&Client>) -> Peer {
+    client.map_or_else(Peer::default, |client| Peer {
+        protocol: client.facts.protocol,
+        address: client.facts.remote,
+    })
+}
