@@ -216,3 +216,16 @@ def test_the_role_permits_only_the_releases_own_leases_and_pods(release: Release
             server.kubectl(*as_pod, *words.split())
     with pytest.raises(KubectlFailure, match=r": no\n"):
         server.kubectl(*as_pod, "auth", "can-i", "patch", "pods/other-0")
+
+
+def test_the_brokers_may_review_tokens_only_on_request(release: Release) -> None:
+    def may_review() -> bool:
+        account = f"system:serviceaccount:{release.namespace}:hind"
+        attributes = {"verb": "create", "group": "authentication.k8s.io", "resource": "tokenreviews"}
+        review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview", "spec": {"user": account, "resourceAttributes": attributes}}
+        return bool(json.loads(release.server.kubectl("create", "--output=json", "--filename=-", stdin=json.dumps(review)))["status"]["allowed"])
+
+    for wanted in (False, True):
+        release.deploy({"serviceAccount": {"reviewTokens": wanted}})
+        assert may_review() == wanted
+        assert release.get("statefulsets")["items"][0]["spec"]["template"]["spec"]["automountServiceAccountToken"] == wanted

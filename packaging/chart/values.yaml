@@ -85,6 +85,8 @@ service:
 
 serviceAccount:
   annotations: {}
+  # Lets the brokers review the tokens of clients, for KubernetesLoginModule. It creates a ClusterRoleBinding.
+  reviewTokens: false
 
 serviceMonitor:
   enabled: false

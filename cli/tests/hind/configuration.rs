@@ -80,7 +80,7 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
     place.write("i/etc/broker.xml", &broker);
     let login = place
         .read("i/etc/login.config")
-        .replace("PropertiesLoginModule", "OIDCLoginModule");
+        .replace("PropertiesLoginModule", "InVMLoginModule");
     place.write("i/etc/login.config", &login);
     let log = place
         .read("i/etc/log4j2.properties")
@@ -92,7 +92,7 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
         format!("broker.xml:{pool}:"),
         "<journal-pool-files>?".to_owned(),
         format!("broker.xml:{usage}:"),
-        format!("login.config:{}:", line(&login, "OIDCLoginModule")),
+        format!("login.config:{}:", line(&login, "InVMLoginModule")),
         "is not supported yet; refusing to start because logins would not be checked as written"
             .to_owned(),
         format!("log4j2.properties:{}:", line(&log, "= often")),

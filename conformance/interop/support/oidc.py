@@ -94,12 +94,13 @@ class Provider:
 class WithLogins(Broker):
     """The default domain has the modules `logins`. Each of `domains` has its own acceptor for all protocols, at `door(name)`.
 
-    `parameters` are added to these acceptors, by name. `files` are written to `etc`. Logins are audited.
+    `parameters` are added to these acceptors, by name. `files` are written to `etc`. `audited` enables the audit log of logins.
     """
 
     def __init__(self, program: str | Path, logins: str, domains: Mapping[str, str] | None = None, parameters: Mapping[str, str] | None = None,
-                 files: Mapping[str, bytes] | None = None, **options: Any) -> None:
+                 files: Mapping[str, bytes] | None = None, audited: bool = True, **options: Any) -> None:
         super().__init__(program, anonymous=False, **options)
+        self.audit_level = "INFO" if audited else "OFF"
         self.logins, self.domains, self.parameters, self.files = logins, domains or {}, parameters or {}, files or {}
 
     def door(self, name: str) -> int:
@@ -115,7 +116,7 @@ class WithLogins(Broker):
         doors = "".join(f'<acceptor name="{name}">tcp://127.0.0.1:{self.door(name)}?securityDomain={name}{self.parameters.get(name, "")}</acceptor>'
                         for name in self.domains)
         for name, old, new in [("broker.xml", "<acceptors>", f"<acceptors>{doors}"),
-                               ("log4j2.properties", "audit_resource.level = OFF", "audit_resource.level = INFO")]:
+                               ("log4j2.properties", "audit_resource.level = OFF", f"audit_resource.level = {self.audit_level}")]:
             (etc / name).write_text((etc / name).read_text(encoding="utf-8").replace(old, new, 1), encoding="utf-8")
 
     def audit_text(self) -> str:

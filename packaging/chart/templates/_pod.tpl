@@ -93,7 +93,7 @@ securityContext: {{ toJson .Values.securityContext }}
 {{- $values := .root.Values -}}
 {{ include "hind.podBasics" $root }}
 serviceAccountName: {{ include "hind.name" $root }}
-automountServiceAccountToken: {{ $values.replicated }}
+automountServiceAccountToken: {{ or $values.replicated $values.serviceAccount.reviewTokens false }}
 terminationGracePeriodSeconds: {{ int $values.terminationGracePeriodSeconds }}
 {{- with include "hind.affinity" . | fromJson }}
 affinity: {{ toJson . }}

@@ -6,6 +6,16 @@ metadata:
   {{- include "hind.metadata" . | nindent 2 }}
   annotations: {{ toJson .Values.serviceAccount.annotations }}
 automountServiceAccountToken: false
+{{- if .Values.serviceAccount.reviewTokens }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ printf "%s:%s:token-review" .Release.Namespace $name | quote }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:auth-delegator"}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace | quote }}}
+{{- end }}
 {{- if .Values.replicated }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

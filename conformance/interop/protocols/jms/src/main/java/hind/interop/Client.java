@@ -17,6 +17,7 @@ import javax.jms.Topic;
 /** What one scenario uses of a client: everything it opens is closed behind it. */
 final class Client implements AutoCloseable {
     static final String USER = "a";
+    private static final String PASSWORD = System.getProperty("hind.password", USER);
     /** Longer than any answer may take. */
     static final long PATIENCE = 20_000;
 
@@ -31,7 +32,7 @@ final class Client implements AutoCloseable {
 
     /** A started connection. */
     Connection connect(Map<String, Object> options) throws JMSException {
-        Connection connection = Factory.of(port, options).createConnection(USER, USER);
+        Connection connection = Factory.of(port, options).createConnection(USER, PASSWORD);
         connections.add(connection);
         connection.start();
         return connection;
@@ -51,7 +52,7 @@ final class Client implements AutoCloseable {
 
     /** A started connection with a client id. */
     Connection connectAs(String clientId) throws JMSException {
-        Connection connection = Factory.of(port, Map.of()).createConnection(USER, USER);
+        Connection connection = Factory.of(port, Map.of()).createConnection(USER, PASSWORD);
         connections.add(connection);
         connection.setClientID(clientId);
         connection.start();
