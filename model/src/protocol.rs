@@ -225,6 +225,17 @@ pub enum Close {
     Refused(String),
 }
 
+impl LoginExpiry {
+    /// The reason for the host's log.
+    #[doc(hidden)]
+    pub fn close(&self) -> Close {
+        Close::Refused(format!(
+            "the token of user {} has expired, so the connection is closed; the client must connect with a new token",
+            self.user
+        ))
+    }
+}
+
 /// A protocol violation by the peer, which closes its connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PeerViolation {

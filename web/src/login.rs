@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who may use Jolokia and the console: Basic credentials, client certificates, the login form and its sessions.
+//! Who may use Jolokia and the console: Basic credentials, bearer tokens, client certificates, the login form and its sessions.
 //!
 //! *Invariants*
 //! - Jolokia never accepts the session cookie, because its GET requests can change the broker.
@@ -104,7 +104,7 @@ impl Logins {
         request: &Request,
         arrival: &Arrival<'_>,
     ) -> Result<Identity, Box<Response>> {
-        let credentials = basic_credentials(request);
+        let credentials = bearer_token(request).or_else(|| basic_credentials(request));
         if credentials.is_none() && !self.needs_no_password(arrival) {
             return Err(forbidden().into());
         }
@@ -218,13 +218,13 @@ impl Logins {
         Some((identity?, session.token))
     }
 
-    /// Shows the login form, unless the client needs no password.
+    /// Shows the login form, unless the client needs no password or has sent a token, as a proxy for single sign-on does.
     async fn offer(&self, cookies: &Cookies<'_>, arrival: &Arrival<'_>, next: &str) -> Response {
-        let none = Credentials::default();
-        if self.needs_no_password(arrival)
-            && let Ok(identity) = self.attempt(&none, cookies.request, arrival).await
+        let none = || self.needs_no_password(arrival).then(Credentials::default);
+        if let Some(credentials) = bearer_token(cookies.request).or_else(none)
+            && let Ok(identity) = self.attempt(&credentials, cookies.request, arrival).await
         {
-            return self.open_session(cookies, arrival, &identity, none, next);
+            return self.open_session(cookies, arrival, &identity, credentials, next);
         }
         form(cookies, arrival, next, None)
     }
@@ -372,6 +372,15 @@ fn has_token(request: &Request, expected: &str) -> bool {
 fn field(form: &[u8], name: &str) -> Option<String> {
     let found = form_urlencoded::parse(form).find(|(key, _)| key == name);
     found.map(|(_, value)| value.into_owned())
+}
+
+/// The token becomes a password without a user name [RFC 6750 2.1].
+fn bearer_token(request: &Request) -> Option<Credentials> {
+    let (scheme, token) = header(request, AUTHORIZATION)?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| Credentials {
+        user: None,
+        password: Some(token.trim().to_owned()),
+    })
 }
 
 fn basic_credentials(request: &Request) -> Option<Credentials> {

@@ -52,11 +52,14 @@ pub(super) async fn read(
     }
 }
 
-/// The response for a status that [`read`] has returned.
+/// The response for a status that [`read`] has returned, or for a head that is too large.
 pub(super) fn refusal(status: StatusCode) -> Response {
     let text = match status {
         StatusCode::PAYLOAD_TOO_LARGE => {
             &format!("The request's body exceeds {} MiB.", BYTES_MAX >> 20)
+        }
+        StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE => {
+            "The request's headers exceed maxRequestHeaderSize."
         }
         StatusCode::REQUEST_TIMEOUT => "The request's body has arrived too slowly.",
         StatusCode::TOO_MANY_REQUESTS => "Too many large requests are in progress; try again.",

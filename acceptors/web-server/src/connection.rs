@@ -30,6 +30,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::download::Downloaded;
+use super::head;
 use super::logins::Client;
 use super::progress::{Connections, Observed, Phase, Progress};
 use super::request_log::RequestLogger;
@@ -154,7 +155,7 @@ impl Connection {
         let progress = Arc::clone(&self.progress);
         let mut http = http1::Builder::new()
             .header_read_timeout(None)
-            .max_header_size(self.endpoint.shared.header_bytes_max)
+            .max_header_size(head::limit(self.endpoint.shared.header_bytes_max))
             // A change is completed even if its client has stopped sending.
             .half_close(true)
             .serve_connection(TokioIo::new(Observed { socket, progress }), service);
@@ -195,7 +196,10 @@ impl Connection {
         let (head, incoming) = request.into_parts();
         let mut request = Request::from_parts(head, Bytes::new());
         self.progress.enter(Phase::Body);
-        let body = body::read(incoming, &shared.body_budget).await;
+        let body = match head::fits(&request, shared.header_bytes_max) {
+            true => body::read(incoming, &shared.body_budget).await,
+            false => Err(http::StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE),
+        };
         self.progress.enter(Phase::Response);
         let mut response = match body {
             Ok((body, _share)) => {

@@ -11,6 +11,7 @@ mod compression;
 mod connection;
 mod control;
 mod download;
+mod head;
 mod listener;
 mod logins;
 mod progress;

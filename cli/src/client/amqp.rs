@@ -5,6 +5,7 @@
 
 mod message;
 mod receiver;
+mod sasl;
 mod sender;
 
 use super::connection::{REDIRECTS_MAX, dial, tls_client, try_in_turn};
@@ -12,7 +13,6 @@ use super::url::Endpoint;
 use super::wire::check_revocation;
 use super::{BrokerUrl, Destination, Error, Ids, Login};
 use fe2o3_amqp::connection::{ConnectionHandle, OpenError};
-use fe2o3_amqp::sasl_profile::SaslProfile;
 use fe2o3_amqp::session::SessionHandle;
 use fe2o3_amqp::transaction::{OwnedTransaction, TransactionDischarge};
 use fe2o3_amqp::types::definitions;
@@ -89,7 +89,7 @@ impl<T: AsyncRead + AsyncWrite + Debug + Send + Unpin> Stream for T {}
 /// What every attempt to connect needs.
 struct Dialer<'a> {
     url: &'a BrokerUrl,
-    sasl: SaslProfile,
+    sasl: sasl::Plain,
     container: String,
     caller: Caller,
 }
@@ -107,12 +107,10 @@ impl Connection {
         let runtime =
             runtime.map_err(|error| Error::Lost(format!("Cannot start a thread: {error}")))?;
         let password = login.password.clone().or_else(|| url.password.clone());
-        let sasl = match login.user.clone().or_else(|| url.user.clone()) {
-            Some(username) => SaslProfile::Plain {
-                username,
-                password: password.unwrap_or_default(),
-            },
-            None => SaslProfile::Anonymous,
+        let sasl = match (login.user.clone().or_else(|| url.user.clone()), password) {
+            (None, None) => None,
+            // A token needs no user name.
+            (user, password) => Some((user.unwrap_or_default(), password.unwrap_or_default())),
         };
         let dialer = Dialer {
             url,
@@ -190,15 +188,15 @@ impl Dialer<'_> {
 
     /// The inner error is that with which the broker closed the connection.
     fn at(&self, place: &Endpoint) -> Result<Result<Connection, definitions::Error>, Error> {
-        let stream = self.stream(place)?;
+        let mut stream = self.stream(place)?;
         let opening = async {
+            sasl::log_in(&mut *stream, &place.host, &self.sasl).await?;
             let idle = u32::try_from(self.url.connection_ttl.as_millis()).unwrap_or(0);
             let builder = fe2o3_amqp::Connection::builder()
                 .container_id(&self.container)
                 .hostname(place.host.as_str())
                 .idle_time_out(idle)
-                .add_desired_capabilities("sole-connection-for-container")
-                .sasl_profile(self.sasl.clone());
+                .add_desired_capabilities("sole-connection-for-container");
             let mut handle = builder.open_with_stream(stream).await?;
             // A broker refuses a connection by a close behind its open, so only a further request shows the outcome.
             match fe2o3_amqp::Session::begin(&mut handle).await {

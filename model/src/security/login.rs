@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use crate::protocol::Close;
 use crate::time::{Instant, Now};
 
 /// How a client proves who it is.
@@ -43,13 +42,5 @@ impl LoginExpiry {
             None => deadline,
             Some(expiry) => Some(deadline.map_or(expiry.at, |it| it.min(expiry.at))),
         }
-    }
-
-    /// The reason for the host's log.
-    pub fn close(&self) -> Close {
-        Close::Refused(format!(
-            "the token of user {} has expired, so the connection is closed; the client must connect with a new token",
-            self.user
-        ))
     }
 }
