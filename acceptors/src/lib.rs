@@ -31,6 +31,8 @@ pub use crate::compat::root::*;
 /// Logins: the login modules, their cache, and the limits on a user's sessions.
 pub mod auth {
     pub use hind_connections::{login, session_permits};
+    #[doc(hidden)]
+    pub use hind_logins::kerberos;
     pub use hind_logins::login_modules;
 }
 

@@ -11,6 +11,7 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::Ticket;
 use hind_model::protocol::Login;
 use hind_model::security::exchange::{End, Method};
+use hind_model::security::login::Proof;
 use hind_model::security::user::{Credentials, Identity};
 use hind_tls::Certificate;
 use parking_lot::Mutex;
@@ -88,8 +89,14 @@ pub trait Authenticator: Send + Sync {
     /// As [`Self::check`], but tells when the login expires, and does not wait for a provider. `replies` is empty at the first
     /// call for a login, and is kept between the calls.
     #[doc(hidden)]
-    fn decide(&self, applicant: &Applicant, _replies: &mut Vec<Reply>) -> Verdict {
+    fn decide(&self, applicant: &Applicant, _proof: Proof, _replies: &mut Vec<Reply>) -> Verdict {
         self.check(applicant).into()
+    }
+
+    /// The mechanism GSSAPI for the service in this entry of login.config.
+    #[doc(hidden)]
+    fn gssapi(&self, _scope: &str) -> Option<Arc<dyn Method>> {
+        None
     }
 
     /// The challenge-response mechanisms, such as SCRAM.
@@ -164,6 +171,11 @@ impl LoginChecker {
         Arc::clone(&self.methods)
     }
 
+    /// See [`Authenticator::gssapi`].
+    pub(crate) fn gssapi(&self, scope: &str) -> Option<Arc<dyn Method>> {
+        self.options.authenticator.gssapi(scope)
+    }
+
     /// See [`Authenticator::reads_certificates`].
     #[doc(hidden)]
     pub fn reads_certificates(&self) -> bool {
@@ -201,7 +213,14 @@ impl LoginChecker {
         mailbox: Arc<Mailbox>,
         rejected: impl FnOnce(Option<String>) + Send + 'static,
     ) {
-        self.check_expiring(login, certificate, mailbox, rejected, |_, _| {});
+        self.check_expiring(
+            login,
+            Proof::Ordinary,
+            certificate,
+            mailbox,
+            rejected,
+            |_, _| {},
+        );
     }
 
     /// As [`Self::check`]. Just before [`Event::LoggedIn`] is posted, `admitted` is called with the login's expiry.
@@ -209,6 +228,7 @@ impl LoginChecker {
     pub fn check_expiring(
         self: &Arc<Self>,
         login: Login,
+        proof: Proof,
         certificate: Option<Arc<Certificate>>,
         mailbox: Arc<Mailbox>,
         rejected: impl FnOnce(Option<String>) + Send + 'static,
@@ -225,9 +245,9 @@ impl LoginChecker {
             Some(End::Proven(_)) | None => false,
         };
         let proven = match login.exchanged {
-            Some(End::Proven(identity)) => Some(identity.into()),
+            Some(End::Proven(identity)) if proof != Proof::Kerberos => Some(identity.into()),
             _ if is_refuted => None,
-            _ => self.cached(&applicant),
+            _ => self.cached(&applicant, proof),
         };
         if let Some(accepted) = proven {
             self.admit(&mailbox, ticket, accepted, takes_over, admitted);
@@ -241,7 +261,11 @@ impl LoginChecker {
             let certificate = applicant.certificate.clone();
             let found = match is_refuted {
                 true => Some(Err(Rejected)),
-                false => checker.authenticate(applicant, Some(&connection)).await,
+                false => {
+                    checker
+                        .authenticate(applicant, proof, Some(&connection))
+                        .await
+                }
             };
             let Some(found) = found else { return };
             match found {
@@ -287,6 +311,7 @@ impl LoginChecker {
     async fn authenticate(
         self: &Arc<Self>,
         applicant: Applicant,
+        proof: Proof,
         connection: Option<&Weak<Mailbox>>,
     ) -> Option<Result<Accepted, Rejected>> {
         let slots = match applicant.credentials.password.as_deref() {
@@ -295,6 +320,7 @@ impl LoginChecker {
         };
         let mut check = Check {
             applicant,
+            proof,
             replies: Vec::new(),
             resume: None,
             generation: None,
@@ -328,9 +354,12 @@ impl LoginChecker {
     /// [`Self::failure_delay`].
     #[doc(hidden)]
     pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Option<Identity> {
-        let accepted = match self.cached(&applicant) {
+        let accepted = match self.cached(&applicant, Proof::Ordinary) {
             Some(accepted) => accepted,
-            None => self.authenticate(applicant, None).await?.ok()?,
+            None => self
+                .authenticate(applicant, Proof::Ordinary, None)
+                .await?
+                .ok()?,
         };
         Some(accepted.identity)
     }
@@ -349,32 +378,27 @@ impl LoginChecker {
         check
             .replies
             .extend(check.resume.take().map(|resume| resume()));
-        let verdict = authenticator.decide(&check.applicant, &mut check.replies);
+        let verdict = authenticator.decide(&check.applicant, check.proof, &mut check.replies);
         if let Verdict::Accepted(accepted) = &verdict {
-            self.add_to_cache(&check.applicant, accepted, generation);
+            self.add_to_cache((&check.applicant, check.proof), accepted, generation);
         }
         verdict
     }
 
-    fn cached(&self, applicant: &Applicant) -> Option<Accepted> {
+    fn cached(&self, applicant: &Applicant, proof: Proof) -> Option<Accepted> {
         if self.options.cache_size == 0 {
             return None;
         }
         let generation = self.options.authenticator.generation();
         self.cache
             .lock()
-            .get(applicant, generation, self.options.cache_for)
+            .get((applicant, proof), generation, self.options.cache_for)
     }
 
-    fn add_to_cache(&self, applicant: &Applicant, accepted: &Accepted, generation: u64) {
+    fn add_to_cache(&self, key: CacheKey<'_>, accepted: &Accepted, generation: u64) {
         if self.options.cache_size > 0 {
             let mut cache = self.cache.lock();
-            cache.put(
-                applicant,
-                accepted.clone(),
-                generation,
-                self.options.cache_size,
-            );
+            cache.put(key, accepted.clone(), generation, self.options.cache_size);
         }
     }
 }
@@ -382,6 +406,7 @@ impl LoginChecker {
 /// A login that the modules have not decided yet.
 struct Check {
     applicant: Applicant,
+    proof: Proof,
     replies: Vec<Reply>,
     /// Gives the reply of the module that was waited for.
     resume: Option<Resume>,
@@ -403,6 +428,8 @@ struct LoginCache {
     order: VecDeque<Fingerprint>,
 }
 
+/// It has the proof, because a Kerberos login has the same credentials as a client that only claims its name.
+type CacheKey<'a> = (&'a Applicant, Proof);
 type Fingerprint = (u64, u64);
 
 #[derive(Debug)]
@@ -420,23 +447,24 @@ impl CachedLogin {
 }
 
 impl LoginCache {
-    fn fingerprint(&self, applicant: &Applicant) -> Fingerprint {
+    fn fingerprint(&self, (applicant, proof): CacheKey<'_>) -> Fingerprint {
         let credentials = &applicant.credentials;
         let both = (
             &credentials.user,
             &credentials.password,
             &applicant.certificate,
+            proof as u8,
         );
         (self.keys.0.hash_one(both), self.keys.1.hash_one(both))
     }
 
-    fn get(&self, applicant: &Applicant, generation: u64, age: Duration) -> Option<Accepted> {
-        let found = self.logins.get(&self.fingerprint(applicant))?;
+    fn get(&self, key: CacheKey<'_>, generation: u64, age: Duration) -> Option<Accepted> {
+        let found = self.logins.get(&self.fingerprint(key))?;
         (found.generation == generation && found.is_fresh(age)).then(|| found.accepted.clone())
     }
 
-    fn put(&mut self, applicant: &Applicant, accepted: Accepted, generation: u64, capacity: usize) {
-        let fingerprint = self.fingerprint(applicant);
+    fn put(&mut self, key: CacheKey<'_>, accepted: Accepted, generation: u64, capacity: usize) {
+        let fingerprint = self.fingerprint(key);
         let cached = CachedLogin {
             accepted,
             generation,
@@ -508,11 +536,20 @@ mod tests {
         let age = Duration::from_secs(60);
         let mut cache = LoginCache::default();
         for user in ["a", "b", "c"] {
-            cache.put(&applicant(user, "secret"), Identity::default().into(), 1, 2);
+            cache.put(
+                (&applicant(user, "secret"), Proof::Ordinary),
+                Identity::default().into(),
+                1,
+                2,
+            );
         }
         let is_cached = |cache: &LoginCache, user, generation, age| {
             cache
-                .get(&applicant(user, "secret"), generation, age)
+                .get(
+                    (&applicant(user, "secret"), Proof::Ordinary),
+                    generation,
+                    age,
+                )
                 .is_some()
         };
         assert!(!is_cached(&cache, "a", 1, age), "the oldest is evicted");
@@ -520,7 +557,9 @@ mod tests {
         assert!(!is_cached(&cache, "c", 2, age), "the users have changed");
         assert!(!is_cached(&cache, "c", 1, Duration::ZERO), "it is too old");
         let wrong = applicant("c", "guess");
-        assert!(cache.get(&wrong, 1, age).is_none());
+        assert!(cache.get((&wrong, Proof::Ordinary), 1, age).is_none());
+        let right = applicant("c", "secret");
+        assert!(cache.get((&right, Proof::Kerberos), 1, age).is_none());
         let expiry = Some(Expiry {
             at: SystemTime::now(),
             closes: false,
@@ -529,7 +568,7 @@ mod tests {
             expiry,
             ..Identity::default().into()
         };
-        cache.put(&applicant("c", "secret"), expired, 1, 2);
+        cache.put((&applicant("c", "secret"), Proof::Ordinary), expired, 1, 2);
         assert!(!is_cached(&cache, "c", 1, age), "its token has expired");
     }
 }

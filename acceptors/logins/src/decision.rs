@@ -6,6 +6,7 @@ use hind_config::security::login_chain::{Chain, Module};
 use hind_connections::login::Applicant;
 use hind_connections::login_verdict::{Expiry, Pending, Reply};
 use hind_connections::token;
+use hind_model::security::login::Proof;
 
 /// What the modules of a chain have decided.
 pub(crate) struct Decision {
@@ -18,11 +19,12 @@ pub(crate) struct Decision {
 pub(crate) fn decide(
     chain: &Chain,
     applicant: &Applicant,
+    proof: Proof,
     replies: &mut Vec<Reply>,
     mut ask: impl FnMut(usize, Asked<'_>) -> Result<Reply, Pending>,
 ) -> Result<Decision, Pending> {
     let (mut pending, mut next) = (None, 0);
-    let (mut is_identified, mut is_refused_by_provider) = (false, false);
+    let (mut is_identified, mut is_refused_by_provider) = (false, proof == Proof::Bearer);
     let named = applicant.credentials.user.is_some();
     let outcome = authentication::authenticate_chain(chain, named, |index, asked| {
         if next == replies.len() && pending.is_none() {

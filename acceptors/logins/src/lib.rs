@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The login modules: properties files, certificates, guests, LDAP, SCRAM, OpenID Connect, Kubernetes and HTTP.
+//! The login modules: properties files, certificates, guests, LDAP, SCRAM, Kerberos, OpenID Connect, Kubernetes and HTTP.
 #![forbid(unsafe_code)]
 
 mod compat;
 mod decision;
 mod http;
+#[doc(hidden)]
+pub mod kerberos;
 mod kubernetes;
 mod ldap;
 pub mod login_modules;

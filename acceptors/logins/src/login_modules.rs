@@ -13,6 +13,7 @@ use hind_config::properties_file::PropertiesFile;
 use hind_config::security::authentication::{
     self, Answer, Asked, Outcome, Reason, Subject, Tables,
 };
+use hind_config::security::kerberos::KerberosService;
 use hind_config::security::login_chain::{Chain, Module};
 use hind_config::security::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
 use hind_config::security::users::{UserFiles, UserTable};
@@ -23,6 +24,7 @@ use hind_ha::cluster::ClusterUser;
 use hind_logging::catalogue::security;
 use hind_logging::quota::Quota;
 use hind_model::security::exchange::Method;
+use hind_model::security::login::Proof;
 use hind_model::security::user::{Credentials, Identity};
 use hind_tls::{Client, FileStamp};
 use parking_lot::Mutex;
@@ -103,15 +105,19 @@ impl Authenticator for WithClusterUser {
         })
     }
 
-    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
+    fn decide(&self, applicant: &Applicant, proof: Proof, replies: &mut Vec<Reply>) -> Verdict {
         match applicant.credentials.user == self.user.user {
             true => self.check(applicant).into(),
-            false => self.others.decide(applicant, replies),
+            false => self.others.decide(applicant, proof, replies),
         }
     }
 
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
+    }
+
+    fn gssapi(&self, scope: &str) -> Option<Arc<dyn Method>> {
+        self.others.gssapi(scope)
     }
 
     fn reads_certificates(&self) -> bool {
@@ -152,15 +158,19 @@ impl Authenticator for Dual {
         }
     }
 
-    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
+    fn decide(&self, applicant: &Applicant, proof: Proof, replies: &mut Vec<Reply>) -> Verdict {
         match applicant.certificate {
-            Some(_) => self.certificates.decide(applicant, replies),
-            None => self.others.decide(applicant, replies),
+            Some(_) => self.certificates.decide(applicant, proof, replies),
+            None => self.others.decide(applicant, proof, replies),
         }
     }
 
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
+    }
+
+    fn gssapi(&self, scope: &str) -> Option<Arc<dyn Method>> {
+        self.others.gssapi(scope)
     }
 
     fn generation(&self) -> u64 {
@@ -186,6 +196,8 @@ pub struct RealmAuthenticator {
     guest_warned: AtomicBool,
     quota: Quota,
     methods: Vec<Arc<dyn Method>>,
+    /// The mechanism of each Kerberos service, with the name of its entry.
+    gssapi: Vec<(String, Arc<dyn Method>)>,
     directory_tls: Option<Client>,
 }
 
@@ -196,6 +208,7 @@ enum OpenModule {
     Oidc(Arc<OidcModule>),
     Kubernetes(Arc<KubernetesModule>),
     Http(Arc<HttpModule>),
+    Kerberos,
 }
 
 /// What login modules take from their instance.
@@ -256,6 +269,7 @@ impl RealmAuthenticator {
                 Module::Kubernetes(it) => {
                     OpenModule::Kubernetes(KubernetesModule::open(it, surroundings)?)
                 }
+                Module::Kerberos => OpenModule::Kerberos,
                 Module::Http(it) => {
                     OpenModule::Http(HttpModule::open(it, &realm.name, surroundings)?)
                 }
@@ -275,6 +289,7 @@ impl RealmAuthenticator {
         }
         Ok(Self {
             methods,
+            gssapi: Vec::new(),
             realm,
             modules,
             folder: folder.to_owned(),
@@ -290,6 +305,15 @@ impl RealmAuthenticator {
     #[must_use]
     pub fn with_directory_tls(mut self, tls: Option<Client>) -> Self {
         self.directory_tls = tls;
+        self
+    }
+
+    /// Sets the Kerberos services. Acceptors take them from the broker's default realm, whichever realm checks their logins.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_kerberos(mut self, services: &[KerberosService]) -> Self {
+        let open = |it: &KerberosService| (it.scope.clone(), crate::kerberos::method(it.clone()));
+        self.gssapi = services.iter().map(open).collect();
         self
     }
 
@@ -376,6 +400,7 @@ impl RealmAuthenticator {
         module: &OpenModule,
         what: Asked<'_>,
         applicant: &Applicant,
+        proof: Proof,
         tables: &Tables,
     ) -> Result<Reply, Pending> {
         let credentials = &applicant.credentials;
@@ -390,6 +415,14 @@ impl RealmAuthenticator {
                 authentication::ask(module, tables, &borrowed(applicant))
             }
             (_, Asked::Roles(_)) => Answer::Ignored,
+            (OpenModule::Kerberos, _) => match &credentials.user {
+                Some(principal) if proof == Proof::Kerberos => Answer::Yes {
+                    user: principal.clone(),
+                    roles: Vec::new(),
+                    guest: false,
+                },
+                _ => Answer::Ignored,
+            },
             (OpenModule::Oidc(module), _) => return module.ask(applicant),
             (OpenModule::Kubernetes(module), _) => {
                 return module.ask(credentials.password.as_deref());
@@ -413,16 +446,18 @@ fn borrowed(applicant: &Applicant) -> authentication::Credentials<'_> {
 
 impl Authenticator for RealmAuthenticator {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
-        match self.decide(applicant, &mut Vec::new()) {
+        match self.decide(applicant, Proof::Ordinary, &mut Vec::new()) {
             Verdict::Accepted(accepted) => Ok(accepted.identity),
             Verdict::Rejected | Verdict::Pending(_) => Err(Rejected),
         }
     }
 
-    fn decide(&self, applicant: &Applicant, replies: &mut Vec<Reply>) -> Verdict {
+    fn decide(&self, applicant: &Applicant, proof: Proof, replies: &mut Vec<Reply>) -> Verdict {
         let tables = self.tables();
-        let ask = |index, what: Asked<'_>| self.ask(&self.modules[index], what, applicant, &tables);
-        match decision::decide(&self.realm, applicant, replies, ask) {
+        let ask = |index, what: Asked<'_>| {
+            self.ask(&self.modules[index], what, applicant, proof, &tables)
+        };
+        match decision::decide(&self.realm, applicant, proof, replies, ask) {
             Ok(Decision {
                 outcome: Outcome::Accepted(identity),
                 expiry,
@@ -448,6 +483,11 @@ impl Authenticator for RealmAuthenticator {
 
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.methods.clone()
+    }
+
+    fn gssapi(&self, scope: &str) -> Option<Arc<dyn Method>> {
+        let found = self.gssapi.iter().find(|(name, _)| name == scope);
+        found.map(|(_, method)| Arc::clone(method))
     }
 
     fn reads_certificates(&self) -> bool {

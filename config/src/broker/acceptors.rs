@@ -118,6 +118,22 @@ impl Acceptor {
             .filter(|_| self.offers_scram())
     }
 
+    /// The entry of login.config with the Kerberos service; `None` if AMQP clients are not offered GSSAPI.
+    #[doc(hidden)]
+    pub fn kerberos_scope(&self) -> Option<&str> {
+        let mechanisms = self
+            .text("saslMechanisms")
+            .filter(|_| self.protocols.contains(&Protocol::Amqp));
+        crate::security::kerberos::scope(mechanisms, self.text("saslLoginConfigScope"))
+    }
+
+    /// Whether `saslMechanisms` has nothing but GSSAPI.
+    #[doc(hidden)]
+    pub fn offers_only_gssapi(&self) -> bool {
+        self.text("saslMechanisms")
+            .is_some_and(|it| it.trim() == "GSSAPI")
+    }
+
     /// The realm for logins (`securityDomain`); `None`: the broker's.
     pub fn security_domain(&self) -> Option<&str> {
         self.text("securityDomain")

@@ -21,6 +21,8 @@ pub enum Module {
     Kubernetes(KubernetesLogin),
     /// `hind.HttpLoginModule`: a web service decides.
     Http(HttpLogin),
+    /// `Krb5LoginModule`: admits the principal that a client has proved by GSSAPI, and ignores all other clients.
+    Kerberos,
 }
 
 /// A login module of a [`Chain`], with its control flag.
@@ -108,6 +110,10 @@ impl Module {
         let module = match written.class.strip_prefix(PACKAGE) {
             Some("OIDCLoginModule") => options.oidc().map(|it| Self::Oidc(Box::new(it))),
             Some("KubernetesLoginModule") => Some(Self::Kubernetes(options.kubernetes())),
+            Some("Krb5LoginModule") => {
+                options.only(&["debug"]);
+                Some(Self::Kerberos)
+            }
             None if written.class == HTTP_MODULE => options.http().map(Self::Http),
             _ => return login_modules::resolve(written, warnings).map(Self::Basic),
         };

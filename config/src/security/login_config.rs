@@ -89,7 +89,7 @@ impl LoginConfig {
     }
 
     /// The domain of that name, or else the fallback, unless the name looks like a misspelling of another.
-    fn domain(&self, name: &str) -> Option<&WrittenRealm> {
+    pub(crate) fn domain(&self, name: &str) -> Option<&WrittenRealm> {
         let find = |name: &str| self.written.iter().find(|realm| realm.name == name);
         find(name)
             .or_else(|| find(FALLBACK).filter(|_| nearest(name, self.realm_names()).is_none()))
@@ -360,8 +360,8 @@ activemq {
                 "3:2: AuditLoginModule has no effect",
             ),
             (
-                ";@Krb5LoginModule optional;",
-                "3:2: login module Krb5LoginModule is not supported yet; it is skipped",
+                ";@InVMLoginModule optional;",
+                "3:2: login module InVMLoginModule is not supported yet; it is skipped",
             ),
             (
                 ";org.example.Sso sufficient a=b;",

@@ -16,16 +16,16 @@ use crate::value;
 pub(crate) const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
 /// Login modules that Artemis ships and this broker does not have yet.
-const UNSUPPORTED: [&str; 5] = [
+const UNSUPPORTED: [&str; 4] = [
     "AbstractPrincipalLoginModule",
     "CertificateLoginModule",
     "InVMLoginModule",
-    "Krb5LoginModule",
     "PrincipalConversionLoginModule",
 ];
 
 /// Those that it has.
-const SUPPORTED: [&str; 10] = [
+const SUPPORTED: [&str; 11] = [
+    "Krb5LoginModule",
     "KubernetesLoginModule",
     "OIDCLoginModule",
     "AuditLoginModule",

@@ -4,6 +4,8 @@
 pub mod authentication;
 pub mod bootstrap;
 pub(crate) mod distinguished_name;
+#[doc(hidden)]
+pub mod kerberos;
 pub(crate) mod ldap_servers;
 #[doc(hidden)]
 pub mod login_chain;

@@ -14,7 +14,7 @@ from support.broker import PASSWORD, USER
 FRAME = 65536
 AMQP, SASL = b"AMQP\0\1\0\0", b"AMQP\3\1\0\0"
 OPEN, BEGIN, ATTACH, FLOW, TRANSFER, DISPOSITION, DETACH, END, CLOSE = range(0x10, 0x19)
-ERROR, INIT, OUTCOME = 0x1D, 0x41, 0x44
+ERROR, INIT, CHALLENGE, RESPONSE, OUTCOME = 0x1D, 0x41, 0x42, 0x43, 0x44
 SOURCE, TARGET, ACCEPTED, DATA = 0x28, 0x29, 0x24, 0x75
 
 
@@ -25,6 +25,10 @@ def text(value: str, code: int = 0xA1) -> bytes:
 
 def symbol(value: str) -> bytes:
     return text(value, 0xA3)
+
+
+def binary(value: bytes) -> bytes:
+    return struct.pack(">BI", 0xB0, len(value)) + value
 
 
 def uint(number: int) -> bytes:
@@ -106,12 +110,16 @@ class RawAmqp:
     def say(self, code: int, *fields: bytes | None, payload: bytes = b"") -> None:
         self.send(encoded(code, *fields, payload=payload))
 
-    def log_in(self) -> Self:
-        """SASL, open, and one session."""
+    def begin_sasl(self) -> None:
+        """Exchanges the headers, and skips the mechanisms."""
         self.send(SASL)
         assert self.reader.read(8) == SASL
         self.frame()
-        self.send(plain(USER, PASSWORD))
+
+    def log_in(self, init: bytes | None = None) -> Self:
+        """SASL with this frame or as the usual user, open, and one session."""
+        self.begin_sasl()
+        self.send(init or plain(USER, PASSWORD))
         code, fields, _ = self.frame()
         assert (code, fields[0]) == (OUTCOME, 0), "not let in"
         self.send(AMQP)

@@ -15,7 +15,7 @@ use hind_config::file_error::FileError;
 use hind_config::logging::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::web::Web;
-use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers};
+use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers, Security};
 use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
 use hind_tls::FileStamp;
 use serde_json::{Value, json};
@@ -149,7 +149,7 @@ impl Configuration {
             realms::load(instance, &properties, &bootstrap.security, acceptors, notes).map(Some)
         };
         let log = log_settings(instance, &mut log_files, notes);
-        let (mut loaded, realms, log) = match (loaded, login, log) {
+        let (mut loaded, mut realms, log) = match (loaded, login, log) {
             (Ok(loaded), Ok(login), Ok(log)) => (loaded, login, log),
             (loaded, login, log) => {
                 let problems = [loaded.err(), login.err(), log.err()];
@@ -157,6 +157,10 @@ impl Configuration {
             }
         };
         loaded.settings.audit = log.audit();
+        if let (Some(realms), Security::Domains { .. }) = (&mut realms, &bootstrap.security) {
+            realms.kerberos =
+                crate::kerberos::load(instance, &properties, &loaded.settings, notes)?;
+        }
         let web = web.map(|web| {
             WebConfiguration::load(
                 instance,
@@ -391,7 +395,7 @@ impl Remark {
         remarks.collect()
     }
 
-    fn warnings(path: &Path, warnings: &[FileError]) -> Vec<Self> {
+    pub(crate) fn warnings(path: &Path, warnings: &[FileError]) -> Vec<Self> {
         let mut remarks = Self::of_file_all(path, warnings);
         remarks.iter_mut().for_each(|it| it.level = Level::Warn);
         remarks

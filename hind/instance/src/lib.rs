@@ -7,6 +7,7 @@
 mod access;
 mod directory_tls;
 mod java_properties;
+mod kerberos;
 
 #[doc(hidden)]
 pub mod broker_properties;

@@ -78,5 +78,5 @@ fn modules(
     };
     let modules = RealmAuthenticator::of_chain(realm.clone(), &surroundings);
     let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
-    Ok(Arc::new(modules))
+    Ok(Arc::new(modules.with_kerberos(&realms.kerberos)))
 }

@@ -9,6 +9,7 @@ use hind_config::BrokerProperties;
 use hind_config::file_error::FileError;
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::Security;
+use hind_config::security::kerberos::KerberosService;
 use hind_config::security::login_chain::Chain;
 use hind_config::security::login_config::{
     ControlFlag, LoginConfig, LoginModule, PropertiesLogin, Realm, RealmEntry,
@@ -30,6 +31,43 @@ pub struct Realms {
     pub acceptors: Vec<Chain>,
     /// The stores for TLS to directories and providers; `None`: the system's trust store.
     pub directory_tls: Option<hind_tls::Client>,
+    /// The services of the acceptors that offer GSSAPI.
+    pub kerberos: Vec<KerberosService>,
+}
+
+/// login.config, and the domains that broker properties define.
+pub(crate) struct Definitions {
+    path: PathBuf,
+    config: LoginConfig,
+    others: Vec<(Arc<str>, LoginConfig)>,
+}
+
+impl Definitions {
+    pub fn read(instance: &Instance, properties: &[BrokerProperties]) -> Result<Self, Vec<Remark>> {
+        let path = instance.login_config();
+        let bytes = fs::read(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
+        let text = PropertiesFile::decode(&bytes);
+        let config = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
+            .map_err(|errors| Remark::of_file_all(&path, &errors))?;
+        let others =
+            LoginConfig::of_properties(properties, &|name| variables::variable(instance, name))
+                .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
+        Ok(Self {
+            path,
+            config,
+            others,
+        })
+    }
+
+    /// The file that defines a domain, and its content.
+    pub fn of(&self, domain: &str) -> (&Path, &LoginConfig) {
+        let is_there =
+            |it: &&(Arc<str>, LoginConfig)| it.1.realm_names().any(|name| name == domain);
+        let other = self.others.iter().find(is_there);
+        other.map_or((&self.path, &self.config), |(file, other)| {
+            (Path::new(&**file), other)
+        })
+    }
 }
 
 /// The realms that `security` and the acceptors (`acceptors`) name. Notes on their modules and users are appended to `remarks`.
@@ -51,28 +89,14 @@ pub fn load<'a>(
             certificates: None,
             acceptors: Vec::new(),
             directory_tls: None,
+            kerberos: Vec::new(),
         };
         return Ok(realms);
     };
-    let path = instance.login_config();
-    let bytes = fs::read(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
-    let text = PropertiesFile::decode(&bytes);
-    let config = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
-        .map_err(|errors| Remark::of_file_all(&path, &errors))?;
-    let others =
-        LoginConfig::of_properties(properties, &|name| variables::variable(instance, name))
-            .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
-    let place = |domain: &str| {
-        let is_there =
-            |it: &&(Arc<str>, LoginConfig)| it.1.realm_names().any(|name| name == domain);
-        let other = others.iter().find(is_there);
-        other.map_or((path.as_path(), &config), |(file, other)| {
-            (Path::new(&**file), other)
-        })
-    };
+    let definitions = Definitions::read(instance, properties)?;
     let mut problems = Vec::new();
     let mut realm = |domain: &str| {
-        let (path, config) = place(domain);
+        let (path, config) = definitions.of(domain);
         let notes = config.notes(domain).into_iter();
         let notes = notes.map(|(level, note)| Remark {
             level,
@@ -110,6 +134,7 @@ pub fn load<'a>(
             certificates,
             acceptors,
             directory_tls,
+            kerberos: Vec::new(),
         }),
         _ => Err(problems),
     }

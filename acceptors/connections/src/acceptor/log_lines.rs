@@ -3,7 +3,7 @@
 
 use std::net::SocketAddr;
 
-use hind_logging::catalogue::acceptors;
+use hind_logging::catalogue::{acceptors, security};
 use hind_logging::line::Line;
 
 use super::{Acceptor, LINES_PER_MINUTE, detect};
@@ -63,6 +63,19 @@ impl Acceptor {
             }
             line.log();
         }
+    }
+
+    /// The warning for an acceptor that lists GSSAPI but has no Kerberos service.
+    pub(super) fn missing_gssapi_line(&self) -> Option<Line> {
+        let scope = self
+            .options
+            .kerberos_scope()
+            .filter(|_| self.gssapi.is_none())?;
+        Some(security::GSSAPI_UNAVAILABLE.line(format!(
+            "Acceptor {} does not offer GSSAPI: no Kerberos service was loaded from the entry {scope} of login.config. \
+             Enable security, add the entry, and restart the broker.",
+            self.options.name
+        )))
     }
 
     pub(super) fn log_over_login_budget(&self, peer: SocketAddr) {

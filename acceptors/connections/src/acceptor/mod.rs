@@ -32,6 +32,7 @@ use hind_engine::management::facts::ConnectionFacts;
 use hind_logging::catalogue::acceptors;
 use hind_model::id::ConnectionId;
 use hind_model::protocol::{self, Outbound};
+use hind_model::security::exchange::Method;
 use hind_system::entropy;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
@@ -78,6 +79,8 @@ struct Acceptor {
     context: Arc<SharedContext>,
     /// Checks the logins on this acceptor.
     login: Arc<LoginChecker>,
+    /// The mechanism GSSAPI, if its AMQP clients are offered it.
+    gssapi: Option<Arc<dyn Method>>,
     connections: TaskTracker,
     connected: AtomicUsize,
     /// Management or a lock coordinator has stopped it. It may still listen, for peers.
@@ -333,6 +336,10 @@ impl Acceptor {
             .find_map(|served| served.machine.as_ref())?;
         let scram = self.options.scram.as_ref().and_then(|it| it.desk.as_ref());
         let exchanges = scram.filter(|_| protocol == Protocol::Amqp);
+        let mut methods = exchanges.unwrap_or(&self.login).methods();
+        if let (Protocol::Amqp, Some(gssapi)) = (protocol, &self.gssapi) {
+            methods = methods.iter().chain([gssapi]).cloned().collect();
+        }
         let id = self.context.connection_id();
         let opening = Opening {
             id,
@@ -340,7 +347,7 @@ impl Acceptor {
             seed: entropy::seed().unwrap_or(id.0),
             now: self.context.clock.now(),
             node_id: self.context.node_id.get().cloned().unwrap_or_default(),
-            methods: exchanges.unwrap_or(&self.login).methods(),
+            methods,
         };
         Some((id, machine(&opening)))
     }

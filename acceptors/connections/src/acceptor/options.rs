@@ -92,6 +92,17 @@ impl AcceptorOptions {
         self.login.iter_mut().chain(&mut self.scram)
     }
 
+    /// The entry of login.config with the acceptor's Kerberos service; `None` without GSSAPI.
+    pub(super) fn kerberos_scope(&self) -> Option<&str> {
+        let value = |name| self.params.get(name).map(String::as_str);
+        let has_amqp = self
+            .protocols
+            .iter()
+            .any(|it| it.protocol == Protocol::Amqp);
+        let mechanisms = value("saslMechanisms").filter(|_| has_amqp);
+        hind_config::security::kerberos::scope(mechanisms, value("saslLoginConfigScope"))
+    }
+
     /// The name of its connection router.
     #[doc(hidden)]
     pub fn router(&self) -> Option<&str> {

@@ -326,6 +326,9 @@ impl Acceptor {
         Arc::new(Self {
             protocols: options.protocols.iter().map(|it| it.protocol).collect(),
             login: Arc::clone(login),
+            gssapi: options
+                .kerberos_scope()
+                .and_then(|it| context.login.gssapi(it)),
             options,
             context: Arc::clone(context),
             connections: connections.clone(),
@@ -338,6 +341,7 @@ impl Acceptor {
 
     /// Listens on each of its hosts, unless it has a `closed_reason`. Appends the lines to log.
     fn bind(&self, lines: &mut Vec<Line>) -> Result<Bound, BindFailure<'_>> {
+        lines.extend(self.missing_gssapi_line());
         let options = &self.options;
         if let Some(why) = &options.closed_reason {
             let text = format!("Acceptor {} is not started: {why}", options.name);

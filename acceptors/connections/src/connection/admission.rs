@@ -41,8 +41,9 @@ impl Connection {
             turn.submit(Input::Rejected(id, user));
         };
         let certificate = self.entrance.certificate.clone();
+        let (proof, admitted) = (self.machine.login_proof(), self.await_expiry());
         let desk = &self.entrance.desk;
-        desk.check(login, certificate, mailbox, rejected);
+        desk.check_expiring(login, proof, certificate, mailbox, rejected, admitted);
     }
 
     /// Looks for the result of the login among the events that the machine is about to get.

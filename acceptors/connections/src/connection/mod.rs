@@ -11,6 +11,7 @@ mod coalescing;
 mod context;
 mod dialled;
 mod drain;
+mod expiry;
 mod intake;
 pub mod permits;
 mod protocols;
@@ -51,6 +52,7 @@ use alarm::Alarm;
 use coalescing::Coalescing;
 pub use context::SharedContext;
 use drain::Drain;
+use expiry::PendingExpiry;
 pub(crate) use intake::close_gracefully;
 use permits::Permits;
 pub use protocols::Protocol;
@@ -102,6 +104,7 @@ pub struct Connection {
     registration: Registration,
     entrance: Entrance,
     admission: Admission,
+    pending_expiry: Option<PendingExpiry>,
     /// The protocol sets no time limit for the first login.
     may_stay_anonymous: bool,
     /// This broker has made the connection; see `dialled.rs`.
@@ -185,6 +188,7 @@ impl Connection {
             },
             entrance,
             admission: Admission::AwaitingCredentials,
+            pending_expiry: None,
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
             is_dialled: false,
             events: VecDeque::new(),
@@ -318,6 +322,9 @@ impl Connection {
             self.check_socket(now)?;
         }
         self.detect_login_result();
+        if self.pending_expiry.is_some() {
+            self.pass_expiry_on();
+        }
         let mut events = std::mem::take(&mut self.events);
         while !self.outbox.is_full() && !events.is_empty() {
             self.dispatch_events(now, &mut events)?;

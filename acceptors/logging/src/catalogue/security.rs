@@ -46,4 +46,13 @@ subject! {
     PROVIDER_FAILED = HIND2122, Warn,
         meaning: "The Kubernetes API server or an HTTP login service gave no usable answer, so its module refused a login.",
         action: "Correct the cause that the line names.";
+    KERBEROS_REFUSED = HIND2140, Warn,
+        meaning: "A client's Kerberos ticket was refused. The line gives the reason.",
+        action: "Check the host name that the client uses, the keytab and the clocks.";
+    KEYTAB_UNUSABLE = HIND2141, Warn,
+        meaning: "A keytab cannot be read, or has no AES key of the service. The previous keys, if any, stay in force.",
+        action: "Correct the file. It is read again at the next login.";
+    GSSAPI_UNAVAILABLE = HIND2142, Warn,
+        meaning: "An acceptor lists GSSAPI, but no Kerberos service was loaded for it, so GSSAPI is not offered.",
+        action: "Enable security, add the entry that the line names to `login.config`, and restart the broker.";
 }
