@@ -112,11 +112,11 @@ def assert_closed(connection):
 
 def test_a_frame_beyond_the_limit_before_login_closes_the_connection(rig):
     for transport, data in [
-        ("tcp", unfinished_core(64 * KIB + 1, 16)),
+        ("tcp", unfinished_core(72 * KIB + 1, 16)),
         ("tcp", unfinished_mqtt(256 * KIB + 1, 16)),
         ("tls", unfinished_mqtt(256 * KIB + 1, 16)),
-        ("tcp", b"AMQP\x03\x01\0\0" + struct.pack(">IBBH", 4 * KIB + 1, 2, 1, 0)),
-        ("tcp", b"CONNECT\nlogin:" + b"x" * 17 * KIB),
+        ("tcp", b"AMQP\x03\x01\0\0" + struct.pack(">IBBH", 64 * KIB + 1, 2, 1, 0)),
+        ("tcp", b"CONNECT\nlogin:" + b"x" * 37 * KIB),
         ("tcp", b"CONNECT\ncontent-length:1025\n\n"),
         ("websocket", struct.pack(">BBQ4x", 0x82, 0x80 | 127, 128 * KIB + 1)),
         ("websocket", websocket_frame(0xC2, deflated(unfinished_mqtt(255 * KIB, 129 * KIB)))),

@@ -18,6 +18,7 @@ use hind_model::message::Message;
 use hind_model::protocol::{
     Close, Connection, Login, Outbound, PeerViolation, Reattachment, Scratch,
 };
+use hind_model::security::login::LoginExpiry;
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
@@ -203,6 +204,13 @@ impl<C: Connection> Driver<C> {
             seat: None,
         };
         self.notify(Event::LoggedIn(login.ticket, identity));
+    }
+
+    /// Announces that the login which is accepted next expires after this time.
+    pub fn limit_login(&mut self, lifetime: Duration) {
+        let (at, user) = (self.now.monotonic.after(lifetime), "ann".into());
+        self.machine
+            .limit_login(Some(Box::new(LoginExpiry { at, user })));
     }
 
     /// Advances the clock, and calls [`Connection::expire`] if the machine's deadline has passed.

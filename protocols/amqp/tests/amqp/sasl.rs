@@ -11,8 +11,9 @@ use hind_amqp::codec::{
     SaslMechanisms, SaslOutcome, SaslResponse, Symbol, Symbols,
 };
 use hind_model::event::Refusal;
-use hind_model::protocol::Close;
+use hind_model::protocol::{Close, Connection as _};
 use hind_model::security::exchange::{End, Exchange, Method, Step};
+use hind_model::security::login::Proof;
 use hind_model::security::user::Identity;
 
 use crate::driver::{Driver, begin, frame, open};
@@ -264,7 +265,7 @@ fn amqp_5_3_1_an_empty_or_long_frame_closes() {
     for output in [
         &[0, 0, 0, 8, 2, 1, 0, 0][..],
         &two,
-        &4_097_u32.to_be_bytes(),
+        &65_537_u32.to_be_bytes(),
     ] {
         let mut driver = after_sasl_header(Options::default());
         driver.writes(output);
@@ -298,5 +299,103 @@ fn amqp_5_3_3_2_no_host_is_the_default_one() {
         driver.sends_frame(&Open { hostname, ..open() });
         driver.completes_all();
         driver.expects(["sasl-outcome code=0", "AMQP 0 1.0.0", "open"]);
+    }
+}
+
+fn with_token_mechanisms() -> Driver {
+    let options = Options::parse([("saslMechanisms", "OAUTHBEARER,XOAUTH2")]);
+    after_sasl_header(options.expect("a valid parameter"))
+}
+
+#[test]
+fn a_bearer_token_is_the_password_in_the_first_response_or_after_an_empty_challenge() {
+    let token = "t".repeat(32 << 10);
+    for (mechanism, first, is_initial) in [
+        ("OAUTHBEARER", "n,a=ann,", true),
+        ("OAUTHBEARER", "n,a=ann,", false),
+        ("XOAUTH2", "user=ann", true),
+    ] {
+        let response = format!("{first}\x01auth=Bearer {token}\x01\x01");
+        let response = response.as_bytes();
+        let mut driver = with_token_mechanisms();
+        driver.writes(&sasl(&init(mechanism, is_initial.then_some(response))));
+        if !is_initial {
+            driver.expects(["sasl-challenge"]);
+            driver.writes(&sasl(&SaslResponse { response }));
+        }
+        assert_eq!(driver.machine.login_proof(), Proof::Bearer);
+        assert!(!format!("{:?}", driver.machine).contains("tttt"));
+        let sent = driver.login().credentials;
+        assert_eq!(
+            (sent.user.as_deref(), sent.password.as_ref()),
+            (Some("ann"), Some(&token))
+        );
+    }
+}
+
+#[test]
+fn a_mutated_bearer_message_is_refused_without_being_quoted_or_yields_part_of_itself() {
+    let mut state = 1u64;
+    let mut next = || {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
+        (state >> 33) as usize
+    };
+    let mut outcomes = [0; 2];
+    for round in 0..2000 {
+        let (mechanism, first) = [("OAUTHBEARER", "n,a=ann,"), ("XOAUTH2", "user=ann")][round % 2];
+        let mut response = format!("{first}\x01auth=Bearer secret\x01\x01").into_bytes();
+        let at = next() % response.len();
+        let end = response.len().min(at + next() % 3);
+        response.splice(at..end, b"\x01 ,=\xffa".get(next() % 8).copied());
+        let mut driver = with_token_mechanisms();
+        driver.writes(&sasl(&init(mechanism, Some(&response))));
+        outcomes[usize::from(driver.is_open())] += 1;
+        if driver.is_open() {
+            let token = driver.login().credentials.password.expect("a token");
+            assert!(
+                !token.contains('\x01') && String::from_utf8_lossy(&response).contains(&token),
+                "round {round}"
+            );
+        } else {
+            assert!(
+                !format!("{:?}", driver.close).contains("sec"),
+                "round {round}"
+            );
+            assert_refused(driver, "sasl-outcome code=1");
+        }
+    }
+    assert!(outcomes.iter().all(|count| *count > 200), "{outcomes:?}");
+}
+
+#[test]
+fn an_expired_token_closes_the_connection_at_every_stage() {
+    for stage in 0..3 {
+        let mut driver = with_token_mechanisms();
+        driver.writes(&sasl(&init(
+            "XOAUTH2",
+            Some(b"user=\x01auth=Bearer t\x01\x01"),
+        )));
+        driver.limit_login(Duration::from_secs(10));
+        driver.accept_login();
+        if stage > 0 {
+            driver.header(ProtocolId::Amqp);
+        }
+        if stage > 1 {
+            driver.sends_frame(&open());
+            driver.completes_all();
+        }
+        driver.frames();
+        driver.passes(Duration::from_secs(9));
+        assert_eq!(driver.close, None);
+        driver.passes(Duration::from_secs(1));
+        match stage {
+            0 => driver.expects([]),
+            _ => driver.expects_close("amqp:unauthorized-access"),
+        }
+        assert!(
+            matches!(&driver.close, Some(Close::Refused(why)) if why.contains("user ann has expired"))
+        );
     }
 }

@@ -201,3 +201,40 @@ fn a_broker_that_stops_sends_a_disconnect() {
     ));
     assert_eq!(driver.close, Some(Close::Orderly));
 }
+
+#[test]
+fn the_first_expired_token_of_an_open_session_closes_the_connection_even_while_it_is_detached() {
+    let second = Duration::from_secs(1);
+    for is_detached in [false, true] {
+        let mut driver = Driver::new();
+        driver.sends(b"ARTEMIS");
+        for (channel, seconds) in [
+            (SESSION, Some(5)),
+            (11, Some(20)),
+            (12, Some(10)),
+            (13, None),
+        ] {
+            let mut create = create_session(Mode::Auto);
+            (create.channel, create.name) = (channel, channel.to_string());
+            create.password = Some("t".repeat(32 << 10));
+            create.confirmation_window = 1024;
+            driver.sends_packet(1, Packet::CreateSession(Box::new(create)));
+            assert!(!format!("{:?}", driver.machine).contains("tttt"));
+            if let Some(seconds) = seconds {
+                driver.limit_login(seconds * second);
+            }
+            driver.logs_in();
+        }
+        driver.asked();
+        driver.sends_packet(SESSION, Packet::CloseSession(()));
+        let Command::Session(_, SessionCommand::Close(ticket)) = driver.asked_one() else {
+            panic!("expected the session to be closed");
+        };
+        driver.done(ticket);
+        assert!(!is_detached || driver.breaks());
+        driver.passes(9 * second);
+        assert_eq!(driver.close, None);
+        driver.passes(second);
+        assert!(matches!(&driver.close, Some(Close::Refused(why)) if why.contains("has expired")));
+    }
+}

@@ -17,3 +17,4 @@ mod publishing;
 mod resuming;
 mod splitting;
 mod subscribing;
+mod tokens;
