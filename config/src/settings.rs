@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::address::stamps::Stamps;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
 use hind_model::ha::cluster::Cluster;
@@ -123,6 +124,8 @@ pub struct Settings {
     pub(crate) sites: SiteSettings,
     pub(crate) colocation: Colocation,
     pub(crate) plugins: BrokerPlugins,
+    /// The part of `address_settings` that Artemis does not have.
+    pub(crate) stamps: Vec<(String, Stamps)>,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
     effective: Vec<Effective>,
@@ -235,6 +238,7 @@ pub(crate) fn read(
         sites,
         colocation: Colocation::None,
         plugins,
+        stamps: address_settings::stamps(core),
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,
         effective: Vec::new(),

@@ -7,6 +7,7 @@ pub(crate) mod divert_json;
 pub mod reload;
 pub mod runtime;
 pub(crate) mod security_json;
+pub(crate) mod stamps_json;
 pub(crate) mod store_and_forward;
 
 #[doc(hidden)]

@@ -324,6 +324,7 @@ impl State {
             Record::ClusterEntry(entry) => {
                 self.highest_id = self.highest_id.max(entry.id.0);
                 self.cluster_entries.put(entry.clone(), live);
+                self.apply_stamps(entry);
             }
             Record::RemoteBinding(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);

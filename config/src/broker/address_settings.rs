@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<address-settings>`: the values of each `<address-setting match="…">`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hind_model::address::routing_type::RoutingType;
@@ -8,6 +9,7 @@ use hind_model::address::settings::{
     AddressFullPolicy, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy, Factor,
     PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };
+use hind_model::address::stamps::{Stamp, Stamps};
 
 use crate::error::{Effective, Findings, Level, Origin};
 use crate::value;
@@ -49,6 +51,28 @@ pub(crate) fn read(
     }
     page_limits(core, &settings, findings);
     settings
+}
+
+/// The stamps of every match that sets one. Of two equal matches the first applies.
+pub(crate) fn stamps(core: &Element) -> Vec<(String, Stamps)> {
+    let mut all: BTreeMap<&str, Stamps> = BTreeMap::new();
+    for setting in core
+        .all("address-settings")
+        .flat_map(|all| all.all("address-setting"))
+    {
+        let mut stamps = Stamps::default();
+        for stamp in Stamp::ALL {
+            let written = setting.child(stamp.element());
+            if let Some(is_on) = written.and_then(|it| bool::from_xml(&it.text)) {
+                stamps.set(stamp, is_on);
+            }
+        }
+        if let Some(pattern) = setting.attribute("match") {
+            all.entry(&pattern.value).or_insert(stamps);
+        }
+    }
+    let set = all.into_iter().filter(|(_, it)| *it != Stamps::default());
+    set.map(|(pattern, it)| (pattern.to_owned(), it)).collect()
 }
 
 /// Warns of a page limit without `page-full-policy` and the reverse, unless another match may supply the missing one.

@@ -96,6 +96,7 @@ impl Settings {
             configuration: self.shown(),
         };
         facts.set_plugins(self.plugins.options);
+        facts.set_role_properties(self.plugins.role_properties.clone());
         facts
     }
 

@@ -54,7 +54,10 @@ impl Settings {
     }
 
     fn engine(&self) -> EngineSettings {
-        let address_settings = self.matches(&self.address_settings);
+        let mut address_settings = self.matches(&self.address_settings);
+        for (pattern, stamps) in &self.stamps {
+            address_settings.put_stamps(pattern, *stamps);
+        }
         EngineSettings {
             addresses: self
                 .addresses

@@ -50,6 +50,7 @@ impl Settings {
         (settings.forwarding.bridges).clone_from(&anew.forwarding.bridges);
         settings.sites.clone_from(&anew.sites);
         settings.address_settings.clone_from(&anew.address_settings);
+        settings.stamps.clone_from(&anew.stamps);
         settings.security.matches.clone_from(&anew.security.matches);
         if with_acceptors {
             settings.acceptors.clone_from(&anew.acceptors);

@@ -279,7 +279,8 @@ fn unknown_and_unsupported_properties_are_noted_and_ignored() {
              did you mean securityEnabled?",
             "broker.properties:2: unknown property maxSizeByte in addressSettings.#.maxSizeByte has no effect: \
              did you mean maxSizeBytes?",
-            "broker.properties:3: <connector-services> is not supported yet and has no effect"
+            "broker.properties:3: <connector-services> is not supported yet and has no effect: Hind cannot load Java classes \
+             (manual: Replacing plugins, guides/plugins.md)"
         ]
     );
 }
@@ -293,7 +294,8 @@ fn an_invalid_value_is_an_error_where_security_or_storage_depends_on_it() {
         ),
         (
             "acceptorConfigurations.a.factoryClassName=invm.InVMAcceptorFactory",
-            "broker.properties:1:1: acceptorConfigurations.a.factoryClassName: \"invm.InVMAcceptorFactory\" is a Java class, which Hind cannot load; \
+            "broker.properties:1:1: acceptorConfigurations.a.factoryClassName: \"invm.InVMAcceptorFactory\" is a Java class, which Hind cannot load \
+             (manual: Replacing plugins, guides/plugins.md); \
              expected org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory or \
              org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory",
         ),

@@ -13,6 +13,7 @@ mod forwarding;
 mod limits;
 mod lock_coordinators;
 mod mutations;
+mod plugins;
 mod recorded;
 mod tolerated;
 mod typed;

@@ -381,7 +381,7 @@ fn what_would_weaken_the_operators_meaning_refuses_to_start() {
         "<diverts><divert name=\"d\"><address>a</address><forwarding-address>b</forwarding-address><transformer-class-name>org.example.Mine</transformer-class-name></divert></diverts>",
         "<security-settings><security-setting-plugin class-name=\"c\"/></security-settings>",
         "<broker-plugins><broker-plugin class-name=\"org.example.Mine\"/></broker-plugins>",
-        "<broker-plugins><broker-plugin class-name=\"org.apache.activemq.artemis.core.server.plugin.impl.BrokerMessageAuthorizationPlugin\"/></broker-plugins>",
+        "<broker-plugins><broker-plugin class-name=\"org.apache.activemq.artemis.core.server.plugin.impl.ConnectionPeriodicExpiryPlugin\"/></broker-plugins>",
         "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;ocspResponderURL=ldap://o</acceptor></acceptors>",
         "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;sniHost=%28</acceptor></acceptors>",
         "<acceptors><acceptor name=\"a\" lock-coordinator=\"c\">tcp://h:1</acceptor></acceptors>",

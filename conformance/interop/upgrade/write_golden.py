@@ -507,6 +507,20 @@ def write_mirror(program: Path, folder: Path) -> None:
         broker.start()
 
 
+def write_stamps(program: Path, folder: Path) -> None:
+    """Address settings with stamps that management has set, replaced and removed, and a stamped message."""
+    with Instance(program, free_offset()) as broker:
+        client = Stomp(broker.port())
+        every = dict.fromkeys(("stampArrivalTime", "stampNodeId", "stampClientId", "stampSourceAddress"), True)
+        anonymous = {"stampClientId": False, "stampSourceAddress": False}
+        for match, stamps in (("stamped.#", anonymous), ("stamped.#", every), ("stamped.anonymous", anonymous), ("removed", every)):
+            client.manage("broker", "addAddressSettings", match, json.dumps(stamps))
+        client.manage("broker", "removeAddressSettings", "removed")
+        client.put("stamped.all", "stamped")
+        broker.kill9()
+        broker.save(folder / "stamps")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -522,6 +536,7 @@ def main() -> None:
         writers["node"] = lambda: write_cluster(options.hind, folder)
     if options.level > 2:
         writers["mirror"] = lambda: write_mirror(options.hind, folder)
+        writers["stamps"] = lambda: write_stamps(options.hind, folder)
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

@@ -344,9 +344,9 @@ pub(crate) fn reserve_for_feed(cx: &mut Context, id: QueueId) {
     cx.state.put_queue(record, false);
 }
 
-/// The text of a consumer's selector; empty for none.
+/// The text of the selector that other brokers are told for a consumer; empty for none.
 pub(crate) fn selector_of(consumer: &Consumer) -> Arc<str> {
-    let selector = consumer.selector.as_ref();
+    let selector = consumer.announced_selector();
     selector.map(|it| it.text().into()).unwrap_or_default()
 }
 

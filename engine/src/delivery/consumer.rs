@@ -20,6 +20,7 @@ use crate::paging::non_destructive::restart_depaging;
 use crate::paging::search::forget_left_behind;
 use crate::queue::browse::Browser;
 use crate::queue::consumer::{Consumer, Settled};
+use crate::queue::role_filter::RoleFilter;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::routing::Router;
@@ -172,6 +173,8 @@ impl Consumers {
         let queue = router.cx.state.queues.get(queue_id);
         let own_subscription =
             queue.is_some_and(|queue| *queue.record().filter == *filter_for(router.cx, from, open));
+        let selector = selector.filter(|_| !own_subscription);
+        let roles = role_filter(router.cx, from, open, selector.as_ref());
         let queue = router.cx.state.queues.get_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
@@ -179,8 +182,7 @@ impl Consumers {
             && queue.routing() == RoutingType::Multicast
             && split_fqqn(&open.address).1.is_none();
         if open.browse && !is_subscription {
-            let selector = selector.filter(|_| !own_subscription);
-            let browser = Browser::new(open, selector);
+            let browser = Browser::new(open, selector, roles);
             queue.open_browser((from, id), browser);
             if let Some(client) = router.cx.clients.get_mut(from) {
                 client.consumers.insert(id, queue_id);
@@ -195,11 +197,11 @@ impl Consumers {
         if max_consumers.is_some_and(|max| queue.consumers().len() >= max as usize) {
             return Err(Refusal::MaxConsumers(queue.name().clone()));
         }
-        let selector = if own_subscription { None } else { selector };
         // An MQTT session's own messages are kept out of its queue instead, where they would stay forever.
         let no_local = open.no_local && (has_client_session.is_none() || queue.is_shared());
         let mut consumer =
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
+        consumer.roles = roles;
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
         queue.open_consumer((from, id), consumer, turn.now.wall);
@@ -222,6 +224,27 @@ impl Consumers {
             .replay(router.cx, router.pages, queue_id, turn);
         Ok(queue_id)
     }
+}
+
+/// The filter for a new consumer, if messages can require roles. Cluster members and the connections that this broker has made
+/// have none: they take a message to its consumer, whose own broker checks the role.
+fn role_filter(
+    cx: &Context,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    selector: Option<&Selector>,
+) -> Option<Box<RoleFilter>> {
+    let properties = Vec::from_iter(cx.settings.management.role_properties().map(str::to_owned));
+    if properties.is_empty() || cx.is_outgoing(from) || cx.is_member(from, open.session) {
+        return None;
+    }
+    let session = cx
+        .clients
+        .get(from)
+        .and_then(|it| it.sessions.get(&open.session));
+    let roles = session.map(|it| it.identity.roles.clone());
+    let filter = RoleFilter::new(properties, roles.unwrap_or_default(), selector);
+    Some(Box::new(filter))
 }
 
 /// Handles a consumer's request for all messages of its queue.

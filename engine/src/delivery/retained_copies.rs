@@ -153,7 +153,9 @@ fn copy_for(
         copy.properties = without.finish();
     }
     let queue = router.cx.state.queues.get(id)?;
-    if queue.is_excluded(&copy) || !queue.accepts(&copy, || None) {
+    // Copies that the subscriber may not have would fill its queue, and so keep the others from it.
+    let is_denied = queue.consumers().values().any(|it| !it.may_have(&copy));
+    if is_denied || queue.is_excluded(&copy) || !queue.accepts(&copy, || None) {
         return None;
     }
     let target = Target {

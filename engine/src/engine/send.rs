@@ -18,6 +18,7 @@ use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::flow_control::refusal_without_replica;
 use crate::incident::Incident;
 use crate::management::{Close, Executed};
+use crate::routing::address_stamps::stamp_sent;
 use crate::routing::cluster::groups::{Admission, await_decision};
 use crate::routing::fan_out::wide_reach;
 use crate::routing::target::is_management_request;
@@ -30,9 +31,10 @@ impl Engine {
         &mut self,
         from: ConnectionId,
         session: SessionId,
-        send: Send,
+        mut send: Send,
         turn: &mut Turn<'_>,
     ) {
+        stamp_sent(&self.cx, (from, session), &mut send.message, turn.now.wall);
         match wide_reach(&mut self.cx, from, &send) {
             Some(queues) => self.routing.fan_outs.begin_matching(
                 &mut self.cx,
@@ -135,11 +137,12 @@ impl Engine {
         link: ConsumerKey,
         session: SessionId,
         tag: Tag,
-        send: Send,
+        mut send: Send,
         turn: &mut Turn<'_>,
     ) {
         debug_assert!(send.transaction.is_none());
         let (from, ticket) = (link.0, send.ticket);
+        stamp_sent(&self.cx, (from, session), &mut send.message, turn.now.wall);
         let admitted = self.termini.admit_transfer(&self.cx.settings, link);
         if admitted.is_err() {
             self.large.abort_upload_of(&mut self.cx, from, &send, turn);

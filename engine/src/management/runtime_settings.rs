@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Stores and removes the settings, connectors and bridges that operators create at run time.
 
+use hind_model::address::stamps::Stamps;
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
+use crate::settings::stamps_json;
+use crate::storage::Level;
 use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
 use crate::turn::Turn;
 
@@ -21,10 +24,33 @@ pub(super) fn store_setting(
     router: &mut Router<'_>,
     deployment: &mut Deployment,
     from: ConnectionId,
-    (kind, name): (SettingKind, &str),
+    setting: (SettingKind, &str),
     text: String,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
+    let value = (text, Stamps::default());
+    store_with_stamps(router, deployment, from, setting, value, turn)
+}
+
+/// [`store_setting`] with the stamps of address settings. They are a record of their own, so that an older release never
+/// meets address settings that it cannot parse.
+///
+/// # Errors
+/// Also if there are stamps and the store must stay readable for an older release.
+pub(super) fn store_with_stamps(
+    router: &mut Router<'_>,
+    deployment: &mut Deployment,
+    from: ConnectionId,
+    (kind, name): (SettingKind, &str),
+    (text, stamps): (String, Stamps),
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let has_stamps = stamps != Stamps::default();
+    if has_stamps && !turn.storage.allows(Level::THIRD) {
+        return Err(Refusal::LimitReached(
+            "format level: storing stamps needs a backup of this release that is in sync; set them in broker.xml instead",
+        ));
+    }
     let known = router
         .cx
         .state
@@ -37,7 +63,17 @@ pub(super) fn store_setting(
         name: name.into(),
         text: text.into(),
     };
-    let unit = [Record::Setting(record)];
+    let mut unit = vec![Record::Setting(record)];
+    unit.extend(match has_stamps {
+        true => Some(Record::ClusterEntry(ClusterEntry {
+            id: SettingId(router.cx.new_id(turn)),
+            table: Table::Stamps,
+            key: name.into(),
+            time: 0,
+            value: stamps_json::stored(stamps).into(),
+        })),
+        false => stamps_removal(router.cx, (kind, name)),
+    });
     router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
     Ok(())
@@ -54,10 +90,17 @@ pub(super) fn remove_setting(
     let Some(record) = router.cx.state.made().named(kind, name) else {
         return false;
     };
-    let unit = [Record::SettingRemoved(record.id)];
+    let mut unit = vec![Record::SettingRemoved(record.id)];
+    unit.extend(stamps_removal(router.cx, (kind, name)));
     router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
     true
+}
+
+/// The record that removes the stamps of a setting, if it has any.
+fn stamps_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<Record> {
+    let removal = cx.entry_removal(Table::Stamps, name);
+    removal.filter(|_| kind == SettingKind::Address)
 }
 
 /// Stores a connector or a bridge, replacing one of the same name. The caller has validated its value.

@@ -16,6 +16,7 @@ use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
+use crate::routing::address_stamps::stamp_sent;
 use crate::session::{Client, Session};
 use crate::turn::Unit;
 
@@ -69,7 +70,7 @@ impl Call<'_, '_> {
             format!("ID:{id}").into()
         });
         message.properties = properties(with.get(0));
-        let send = Send {
+        let mut send = Send {
             message: message.into(),
             retain: false,
             packet: None,
@@ -80,6 +81,8 @@ impl Call<'_, '_> {
         };
         // Auto-create the address and queue first, so that the next id is the message's.
         let (router, from, session) = (&mut self.router, self.from, self.session);
+        let wall = self.turn.now.wall;
+        stamp_sent(router.cx, (from, session), &mut send.message, wall);
         let target = router.target(from, session, &send, self.turn)?;
         if router.cx.callers.get(from).is_some()
             && would_block(router.cx, router.pages, self.flow, target.address)

@@ -41,6 +41,7 @@ use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routing::Router;
+use crate::routing::address_stamps::prepare_will;
 use crate::state::State;
 use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
 use crate::turn::{Turn, Unit};
@@ -225,7 +226,8 @@ fn try_attach(
     let present = id.is_some();
     let id = id.unwrap_or_else(|| new_client_session(router.cx, &attach, turn));
     let will = attach.will.map(|will| {
-        let will = *will;
+        let mut will = *will;
+        prepare_will(router.cx, from, &mut will.message);
         Arc::new(SignedWill { will, identity })
     });
     connect_session(router.cx, from, id, attach.expiry, will, turn);

@@ -8,6 +8,7 @@ use hind_model::id::ClientSessionId;
 
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
+use crate::routing::address_stamps::stamp_will;
 use crate::session::Session;
 use crate::storage::record::SignedWill;
 use crate::turn::{Turn, Unit};
@@ -46,6 +47,7 @@ fn execute_will(
         }
     }
     message.timestamp = turn.now.wall;
+    stamp_will(router.cx, &mut message, turn.now.wall);
     let send = Send {
         message: message.into(),
         retain: will.retain,

@@ -13,6 +13,7 @@ use hind_model::message::Message;
 use hind_model::selector::Selector;
 
 use super::page_cursor::Place as InPage;
+use super::role_filter::RoleFilter;
 use super::{Entry, Place, Queue};
 use crate::consumer_key::ConsumerKey;
 
@@ -36,13 +37,18 @@ pub(crate) struct Browser {
     /// Whether the client has been notified that the browser is open.
     active: bool,
     selector: Option<Selector>,
+    roles: Option<Box<RoleFilter>>,
     no_local: bool,
     /// Per priority level: every message up to this id has been examined.
     seen: [MessageId; 10],
 }
 
 impl Browser {
-    pub(crate) fn new(open: &ConsumerOpen, selector: Option<Selector>) -> Self {
+    pub(crate) fn new(
+        open: &ConsumerOpen,
+        selector: Option<Selector>,
+        roles: Option<Box<RoleFilter>>,
+    ) -> Self {
         Self {
             session: open.session,
             credit: open.credit,
@@ -51,6 +57,7 @@ impl Browser {
             busy: false,
             active: false,
             selector,
+            roles,
             no_local: open.no_local,
             seen: Default::default(),
         }
@@ -109,7 +116,8 @@ impl Browser {
         let is_new = message.id > *seen;
         *seen = message.id.max(*seen);
         let is_own = self.no_local && origin == own;
-        let selected = self.selector.as_ref().is_none_or(|it| it.matches(message));
+        let selected = self.selector.as_ref().is_none_or(|it| it.matches(message))
+            && self.roles.as_ref().is_none_or(|it| it.permits(message));
         is_new && !is_own && !message.is_expired(wall) && selected
     }
 

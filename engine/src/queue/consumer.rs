@@ -14,6 +14,7 @@ use smallvec::SmallVec;
 
 use super::Queue;
 use super::page_cursor::Place;
+use super::role_filter::RoleFilter;
 use crate::address::ledger::Ledger;
 
 use crate::capacity::release_capacity;
@@ -29,6 +30,8 @@ pub struct Consumer {
     pub session: SessionId,
     /// The filter that messages must match.
     pub selector: Option<Selector>,
+    /// Skips the messages that require a role which its user lacks.
+    pub(crate) roles: Option<Box<RoleFilter>>,
     /// Whether messages from the consumer's own connection are skipped.
     pub no_local: bool,
     /// Consumers with a higher priority are served first.
@@ -92,6 +95,7 @@ impl Consumer {
         Self {
             session,
             selector,
+            roles: None,
             no_local,
             priority,
             is_exclusive: false,
@@ -126,11 +130,35 @@ impl Consumer {
 
     /// Whether the consumer accepts every message, so that its next one is always the head of the queue.
     pub fn takes_all(&self) -> bool {
-        self.selector.is_none() && !self.no_local && self.declined.is_empty()
+        self.selector.is_none()
+            && self.roles.is_none()
+            && !self.no_local
+            && self.declined.is_empty()
     }
 
     /// Whether the consumer, which is on `connection`, accepts a message that `origin` sent.
     pub fn takes(&self, message: &Message, origin: ConnectionId, connection: ConnectionId) -> bool {
+        self.wants(message, origin, connection) && self.may_have(message)
+    }
+
+    /// Whether the consumer has the role that the message requires, if it requires one.
+    pub(crate) fn may_have(&self, message: &Message) -> bool {
+        self.roles.as_ref().is_none_or(|it| it.permits(message))
+    }
+
+    /// The selector that other brokers are told, which includes its roles.
+    pub(crate) fn announced_selector(&self) -> Option<&Selector> {
+        let with_roles = self.roles.as_ref().and_then(|it| it.announced());
+        with_roles.or(self.selector.as_ref())
+    }
+
+    /// [`Consumer::takes`] without regard to roles.
+    pub(crate) fn wants(
+        &self,
+        message: &Message,
+        origin: ConnectionId,
+        connection: ConnectionId,
+    ) -> bool {
         let is_own = self.no_local && origin == connection;
         !is_own
             && !self.declined.contains(&message.id)

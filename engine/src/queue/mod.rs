@@ -33,6 +33,7 @@ mod replay;
 mod reserved;
 mod resume;
 mod ring;
+pub(crate) mod role_filter;
 pub(crate) mod slow_consumer;
 pub mod tally;
 pub(crate) mod update;

@@ -100,7 +100,7 @@ impl Queue {
     /// non-destructive.
     pub(crate) fn may_have_unwanted(&self) -> bool {
         let mut consumers = self.consumers.values();
-        !self.options.non_destructive && consumers.all(|it| it.selector.is_some())
+        !self.options.non_destructive && consumers.all(|it| it.announced_selector().is_some())
     }
 
     /// Starts redistribution, or changes what the other nodes want. The scan restarts only if they may want more than before.
@@ -182,7 +182,7 @@ impl Queue {
     /// and would send the message back. As in Artemis, a message of a group stays.
     fn is_unwanted_here(&self, message: &Message) -> bool {
         let mut demands = self.redistributor.iter().flat_map(|it| &it.demands);
-        let mut selectors = self.consumers.values().map(|it| it.selector.as_ref());
+        let mut selectors = self.consumers.values().map(|it| it.announced_selector());
         group_of(message).is_none()
             && demands.any(|demand| demand.includes(message))
             && !selectors.any(|selector| selector.is_none_or(|it| it.matches(message)))

@@ -125,6 +125,11 @@ fn send_again(
     let Some(entry) = queue.and_then(|queue| queue.entry(flight.message)) else {
         return true;
     };
+    // Another user may have resumed the session.
+    let consumer = queue.and_then(|queue| queue.consumers().get(&key));
+    if consumer.is_some_and(|it| !it.may_have(&entry.message)) {
+        return true;
+    }
     let sessions = &mut state.client_sessions;
     let Some(owner) = sessions.owner_of(flight.queue, flight.message) else {
         return true;

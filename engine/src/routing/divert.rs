@@ -14,6 +14,7 @@ use hind_model::selector::Selector;
 use hind_model::settings::DivertDeployment;
 use smallvec::{SmallVec, smallvec};
 
+use super::address_stamps::stamp_copy;
 use super::choose::overflows;
 use super::target::{has_bindings, lacks_queue, queue_target};
 use super::{Router, Target, note_unrouted};
@@ -129,12 +130,14 @@ impl Router<'_> {
             return None;
         }
         self.own.diverts.copies += 1;
-        let copy = copy_of(
+        let mut copy = copy_of(
             original.message,
             original.address,
             divert,
             forwarding.clone(),
         );
+        let wall = turn.now.wall;
+        stamp_copy(self.cx, original.address, original.from, &mut copy, wall);
         let routed = self.route(copy.into(), target, routing, original.from, turn);
         // The duplicate id is recorded only for the original address.
         Some(Routed {

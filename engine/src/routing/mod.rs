@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Routing and bindings: the queues that a message goes to, and the creation and deletion of addresses and queues.
 
+pub(crate) mod address_stamps;
 pub(crate) mod advisory;
 pub(crate) mod auto_delete;
 pub(crate) mod bindings;

@@ -80,7 +80,8 @@ impl Router<'_> {
                 .cluster
                 .announce_consumer(self.cx, self.pages, queue_id, kind, &selector, turn);
         };
-        let mut properties = queue_properties(self.cx, queue, &selector);
+        let own = consumer.selector.as_ref().map_or("", |it| it.text());
+        let mut properties = queue_properties(self.cx, queue, own);
         let count = i32::try_from(queue.consumers().len()).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));

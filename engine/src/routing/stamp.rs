@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Properties that the broker adds to a message: the validated user and the ingress timestamp.
+//! Artemis's properties that the broker adds to a message: the validated user and the ingress timestamp. Hind's own are in
+//! [`address_stamps`](super::address_stamps).
 
 use std::sync::Arc;
 

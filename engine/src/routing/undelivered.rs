@@ -7,8 +7,9 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::AddressId;
 use hind_model::message::properties::Value;
-use hind_model::message::{Message, properties};
+use hind_model::message::{BrokerValue, Message, properties};
 
+use super::address_stamps::stamp_copy;
 use super::target::queue_target;
 use super::{Router, Target};
 use crate::context::Context;
@@ -87,15 +88,13 @@ impl Router<'_> {
     /// Routes a copy to the dead-letter or expiry address of that name, without a routing type.
     pub(crate) fn route_copy(
         &mut self,
-        copy: Message,
+        mut copy: Message,
         target: Target,
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Routed {
-        let copy = Message {
-            address: name,
-            ..copy
-        };
+        let origin = std::mem::replace(&mut copy.address, name);
+        stamp_copy(self.cx, &origin, None, &mut copy, turn.now.wall);
         self.route_undelivered(copy, target, turn)
     }
 
@@ -177,7 +176,14 @@ pub(crate) fn undelivered_settings(
 /// may dead-letter the same message.
 pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
     let expired = expired.map(|wall| (properties::ACTUAL_EXPIRY, time(wall)));
-    copy_with(message, queue, expired.as_slice())
+    let mut copy = copy_with(message, queue, expired.as_slice());
+    if copy.properties.get(properties::DEAD_REASON).is_some() {
+        copy.set_broker_properties(&[
+            (properties::DEAD_REASON, None),
+            (properties::DEAD_TIME, None),
+        ]);
+    }
+    copy
 }
 
 /// [`copy_of`] for a dead letter, which also has the reason and the time.
@@ -187,11 +193,15 @@ pub(crate) fn dead_copy_of(
     reason: DeadReason,
     wall: u64,
 ) -> Message {
-    let added = [
-        (properties::DEAD_REASON, Value::Text(reason.word())),
-        (properties::DEAD_TIME, time(wall)),
-    ];
-    copy_with(message, queue, &added)
+    let mut copy = copy_with(message, queue, &[]);
+    copy.set_broker_properties(&[
+        (
+            properties::DEAD_REASON,
+            Some(BrokerValue::Text(reason.word())),
+        ),
+        (properties::DEAD_TIME, Some(BrokerValue::Time(wall))),
+    ]);
+    copy
 }
 
 fn time(wall: u64) -> Value<'static> {
@@ -207,8 +217,6 @@ fn copy_with(message: &Message, queue: Option<&str>, added: &[(&str, Value<'_>)]
         properties::ROUTING_TYPE,
         properties::SCHEDULED_DELIVERY,
         properties::DUPLICATE_ID,
-        properties::DEAD_REASON,
-        properties::DEAD_TIME,
     ];
     // The queue ids of a message that was waiting for another node.
     let names = message.properties.iter().map(|(name, _)| name);

@@ -9,8 +9,10 @@ use hind_model::address::settings::{
     AddressFullPolicy, AddressSettings, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy,
     Factor, PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };
+use hind_model::address::stamps::Stamps;
 use hind_model::json::Json;
 
+use super::stamps_json;
 use crate::failure::Failure;
 
 /// The one duration that is written in seconds.
@@ -294,6 +296,11 @@ settings! {
 /// # Errors
 /// The text is not a JSON object, a member is unknown or invalid, or the page size exceeds the address's maximum size.
 pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
+    parse_with_stamps(text).map(|(settings, _)| settings)
+}
+
+/// Like [`parse`], and also returns the stamps.
+pub(crate) fn parse_with_stamps(text: &str) -> Result<(AddressSettingsOverrides, Stamps), Failure> {
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
         Ok(_) => {
@@ -306,8 +313,9 @@ pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
             return Err(Failure::new(why));
         }
     };
-    let members = members.iter();
-    read(members.map(|(name, value)| (name.as_str(), value)))
+    let others = members.iter().map(|(name, value)| (name.as_str(), value));
+    let settings = read(others.filter(|(name, _)| stamps_json::named(name).is_none()))?;
+    Ok((settings, stamps_json::read(&members)?))
 }
 
 /// Reads settings from named values; `null` leaves a setting unset.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a node stores about other brokers: the queues of message groups, deleted retained messages, unfinished scale-downs,
-//! and the connectors and bridges that management has created. FORMAT.md, "Cluster entries".
+//! and the connectors, bridges and stamps that management has created. FORMAT.md, "Cluster entries".
 
 use std::ops::Bound;
 use std::sync::Arc;

@@ -11,11 +11,12 @@ use hind_model::settings::matches::MatchSet;
 use hind_model::site::mirror::is_mirror_queue;
 
 use super::State;
+use super::cluster_entries::ClusterEntries;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
-use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
+use crate::settings::{ClusteredSettings, Settings, address_json, security_json, stamps_json};
 use crate::storage::Liveness;
-use crate::storage::record::{Key, SettingKind, SettingRecord, Table, level_2};
+use crate::storage::record::{ClusterEntry, Key, SettingKind, SettingRecord, Table, level_2};
 
 /// One merged value for all addresses that have the same matches.
 #[derive(Debug, Default)]
@@ -67,15 +68,31 @@ impl State {
         if let Some(record) = self.made.0.remove(&id) {
             self.put_override(record.kind, &record.name, None);
         }
+        let entry = self.cluster_entries.get(id);
+        let stamps = entry.filter(|it| it.table == Table::Stamps).cloned();
         self.cluster_entries.remove(id);
+        if let Some(stamps) = stamps {
+            self.apply_stamps(&stamps);
+        }
         live.dead(Key::Setting(id));
+    }
+
+    /// Applies the address settings again whose stamps an entry has added or removed. Compaction may move the two records
+    /// past each other.
+    pub(super) fn apply_stamps(&mut self, entry: &ClusterEntry) {
+        if entry.table == Table::Stamps
+            && let Some(setting) = self.made.named(SettingKind::Address, &entry.key)
+        {
+            let text = Arc::clone(&setting.text);
+            self.put_override(SettingKind::Address, &entry.key, Some(&text));
+        }
     }
 
     /// Overrides the setting of a match; `None` restores the configured one, if there is one.
     fn put_override(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
             &mut Arc::make_mut(&mut self.settings).base,
-            &self.configured,
+            (&self.configured, &self.cluster_entries),
             kind,
             pattern,
             text,
@@ -91,7 +108,7 @@ impl State {
         for record in self.made.0.values() {
             override_setting(
                 settings,
-                &self.configured,
+                (&self.configured, &self.cluster_entries),
                 record.kind,
                 &record.name,
                 Some(&record.text),
@@ -156,7 +173,7 @@ impl State {
 /// a later version wrote it, counts as `None`.
 fn override_setting(
     settings: &mut Settings,
-    configured: &Settings,
+    (configured, entries): (&Settings, &ClusterEntries),
     kind: SettingKind,
     pattern: &str,
     text: Option<&str>,
@@ -164,6 +181,15 @@ fn override_setting(
     match kind {
         SettingKind::Address => {
             let runtime = text.and_then(|text| address_json::parse(text).ok());
+            let stamps = match runtime {
+                Some(_) => {
+                    let entry = entries.of(Table::Stamps).get(pattern);
+                    let stored = entry.and_then(|it| stamps_json::from_stored(&it.value));
+                    stored.unwrap_or_default()
+                }
+                None => configured.address_settings.stamps_of_match(pattern),
+            };
+            settings.address_settings.put_stamps(pattern, stamps);
             let effective = runtime.or_else(|| configured.address_settings.get(pattern).cloned());
             settings.address_settings.put(pattern, effective);
         }

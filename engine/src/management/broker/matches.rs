@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's operations that list the matches of address settings and security settings, which Artemis does not have.
 
+use hind_model::address::stamps::Stamp;
 use hind_model::json::Json;
 use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permissions;
@@ -8,7 +9,7 @@ use hind_model::settings::matches::Matches;
 
 use crate::context::Context;
 use crate::management::handler::{Handler, operation};
-use crate::settings::{address_json, security_json};
+use crate::settings::{address_json, security_json, stamps_json};
 use crate::storage::record::SettingKind;
 
 /// The most matches in one result.
@@ -19,8 +20,12 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let (cx, address) = (&*call.router.cx, with.text(0));
         let all = &cx.settings.address_settings;
         let kind = SettingKind::Address;
-        let (matches, listed) = list(cx, kind, all, address, address_json::written);
-        let effective = address.map(|it| address_json::effective(&cx.settings_for(it)));
+        let written = |pattern: &str, settings: &_| {
+            let stamps = all.stamps_of_match(pattern).written();
+            stamps_json::added_to(address_json::written(settings), stamps, Stamp::element)
+        };
+        let (matches, listed) = list(cx, kind, all, address, &written);
+        let effective = address.map(|it| effective(cx, it));
         let result = Json::object(
             matches
                 .into_iter()
@@ -32,11 +37,20 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("listSecuritySettings", |call, (), with| {
         let cx = &*call.router.cx;
         let (kind, all) = (SettingKind::Security, &cx.settings.security);
-        let (matches, listed) = list(cx, kind, all, with.text(0), roles);
+        let (matches, listed) = list(cx, kind, all, with.text(0), &|_, it| roles(it));
         call.router.cx.spend(listed);
         Ok(Json::object(matches).to_string().into())
     }),
 ];
+
+/// All settings of an address, by their names in broker.xml.
+fn effective(cx: &Context, address: &str) -> Json {
+    let name = cx.settings.lookup_name(address);
+    let stamps = cx.settings.address_settings.stamps_for(&name);
+    let settings = address_json::effective(&cx.settings_for(address));
+    let stamps = Stamp::ALL.map(|it| (it, stamps.has(it)));
+    stamps_json::added_to(settings, stamps, Stamp::element)
+}
 
 /// The members `matches` and `count`, and the number of listed matches. With an address, only its matches are listed, the
 /// most specific first.
@@ -45,7 +59,7 @@ fn list<T>(
     kind: SettingKind,
     all: &Matches<T>,
     address: Option<&str>,
-    show: fn(&T) -> Json,
+    show: &dyn Fn(&str, &T) -> Json,
 ) -> ([(&'static str, Json); 2], u64) {
     let (mut patterns, count) = match address {
         Some(address) => {
@@ -65,7 +79,10 @@ fn list<T>(
         Json::object([
             ("match", pattern.as_str().into()),
             ("source", source.into()),
-            ("values", all.get(pattern).map_or(Json::Null, show)),
+            (
+                "values",
+                all.get(pattern).map_or(Json::Null, |it| show(pattern, it)),
+            ),
         ])
     });
     let members = [

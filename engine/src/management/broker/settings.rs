@@ -2,13 +2,14 @@
 //! The broker's operations that read and change address settings and security settings.
 
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
+use hind_model::address::stamps::{Stamp, Stamps};
 use hind_model::json::Json;
 
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_setting, store_setting};
-use crate::settings::{ClusteredSettings, address_json, security_json};
+use crate::management::runtime_settings::{remove_setting, store_setting, store_with_stamps};
+use crate::settings::{ClusteredSettings, address_json, security_json, stamps_json};
 use crate::storage::record::SettingKind;
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
@@ -89,16 +90,17 @@ const DEFAULTS: &str = r#"{
 pub(super) const OPERATIONS: &[Handler<()>] = &[
     operation("getAddressSettingsAsJSON", |call, (), with| {
         let matches = &call.router.cx.settings.address_settings;
+        let name = with.text(0).unwrap_or_default();
         let mut merged = AddressSettingsOverrides::default();
-        for written in matches.all(with.text(0).unwrap_or_default()) {
+        for written in matches.all(name) {
             merged.merge(written);
         }
-        Ok(shown(merged))
+        Ok(shown(merged, matches.stamps_for(name)))
     }),
     overload("addAddressSettings", 2, |call, (), with| {
         let text = with.text(1).unwrap_or_default();
-        let settings = address_json::parse(text)?;
-        call.set_address(&with.name(0)?, &settings)
+        let (settings, stamps) = address_json::parse_with_stamps(text)?;
+        call.set_address(&with.name(0)?, &settings, stamps)
     }),
     operation("addAddressSettings", |call, (), with| {
         call.set_address_from_parameters(with)
@@ -146,24 +148,29 @@ impl Call<'_, '_> {
             (*name, if is_empty { &Json::Null } else { value })
         });
         let settings = address_json::read(values)?;
-        self.set_address(&with.name(0)?, &settings)?;
+        self.set_address(&with.name(0)?, &settings, Stamps::default())?;
         Ok(Json::Null)
     }
 
     /// Stores the address settings of a match. They survive a restart.
-    fn set_address(&mut self, pattern: &str, settings: &AddressSettingsOverrides) -> Outcome {
+    fn set_address(
+        &mut self,
+        pattern: &str,
+        settings: &AddressSettingsOverrides,
+        stamps: Stamps,
+    ) -> Outcome {
         check(self.router.cx.settings.address_settings.admits(pattern))?;
         let text = address_json::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
-        store_setting(
+        store_with_stamps(
             &mut self.router,
             self.deployment,
             self.from,
             setting,
-            text,
+            (text, stamps),
             self.turn,
         )?;
-        Ok(shown(settings.clone()))
+        Ok(shown(settings.clone(), stamps))
     }
 
     fn set_permissions_from_lists(&mut self, with: Arguments<'_>) -> Outcome {
@@ -238,13 +245,15 @@ fn permissions_on(settings: &ClusteredSettings, address: &str) -> Vec<(String, [
 }
 
 /// Settings as JSON text, with the two defaults that Artemis always shows.
-fn shown(mut settings: AddressSettingsOverrides) -> Json {
+fn shown(mut settings: AddressSettingsOverrides, stamps: Stamps) -> Json {
     let defaults = AddressSettings::default();
     let page_size = &mut settings.management_browse_page_size;
     page_size.get_or_insert(defaults.management_browse_page_size);
     let unit = &mut settings.slow_consumer_threshold_measurement_unit;
     unit.get_or_insert(defaults.slow_consumer_threshold_measurement_unit);
-    address_json::to_json(&settings).to_string().into()
+    let json = address_json::to_json(&settings);
+    let json = stamps_json::added_to(json, stamps.written(), Stamp::member);
+    json.to_string().into()
 }
 
 fn check(

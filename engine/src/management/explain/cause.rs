@@ -60,6 +60,7 @@ const CAUSES: &[(&str, Class)] = &[
     ("consumer-stopped", Stuck),
     ("exclusive-pinned", Stuck),
     ("group-pinned", Stuck),
+    ("missing-role", Stuck),
     ("selector-mismatch", Stuck),
     ("no-credit", Stuck),
     ("unacknowledged", Stuck),

@@ -18,6 +18,8 @@ pub(super) const HEAD: usize = 100;
 enum Obstacle<'a> {
     /// No consumer accepts it.
     Selector,
+    /// The consumers that want it lack the role that it requires; this is one of them.
+    Role(ConsumerKey, &'a Consumer),
     /// Every consumer that may have it is stuck; this is one of them.
     Stuck(ConsumerKey, &'a Consumer),
     /// The exclusive consumer is stuck or does not accept it, and there are others.
@@ -166,6 +168,7 @@ fn ready_messages(of: Subject<'_>, report: &mut Report) {
 fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut Report) {
     match obstacle {
         Obstacle::Selector => selector_mismatch(of, entry, report),
+        Obstacle::Role(key, consumer) => missing_role(of, entry, (key, consumer), report),
         Obstacle::Stuck(key, consumer) => {
             let text = format!(
                 "No consumer can take the next message. The consumer on {} {}.",
@@ -212,6 +215,37 @@ fn describe(of: Subject<'_>, entry: &Entry, obstacle: Obstacle<'_>, report: &mut
             report.add("group-pinned", text, remedy);
         }
     }
+}
+
+fn missing_role(
+    of: Subject<'_>,
+    entry: &Entry,
+    (key, consumer): (ConsumerKey, &Consumer),
+    report: &mut Report,
+) {
+    let roles = consumer.roles.as_ref();
+    let Some((property, role)) = roles.and_then(|it| it.missing(&entry.message)) else {
+        return;
+    };
+    let role = role.to_text();
+    let text = format!(
+        "BrokerMessageAuthorizationPlugin holds back message {} ({} ready): its property {} requires the role {}, \
+         which the consumer on {} lacks.",
+        entry.message.id,
+        counted(of.queue.ready_len(), "message"),
+        excerpt(property),
+        excerpt(&role),
+        of.connection(key.0)
+    );
+    let remedy = match of.cx.settings.security_enabled {
+        true => {
+            "Add a consumer whose user has that role, or give this user the role and reconnect its client."
+        }
+        false => {
+            "No client has a role while security is disabled. Enable security, or remove the plugin."
+        }
+    };
+    report.add("missing-role", text, remedy);
 }
 
 fn selector_mismatch(of: Subject<'_>, entry: &Entry, report: &mut Report) {
@@ -279,10 +313,13 @@ impl<'a> Subject<'a> {
             (None, Some((group, key, it))) => Some(Obstacle::Group(group.into_owned(), key, it)),
             (None, None) => None,
         };
-        let mut stuck = None;
+        let (mut stuck, mut denied) = (None, None);
         for (key, consumer) in queue.consumers() {
             *budget = budget.checked_sub(1)?;
             if !takes(*key, consumer) {
+                let is_denied =
+                    consumer.roles.is_some() && consumer.wants(&entry.message, entry.origin, key.0);
+                denied = denied.or(is_denied.then_some(Obstacle::Role(*key, consumer)));
                 continue;
             }
             if !self.is_stuck(consumer) {
@@ -290,7 +327,7 @@ impl<'a> Subject<'a> {
             }
             stuck = stuck.or(Some(Obstacle::Stuck(*key, consumer)));
         }
-        stuck.or(Some(Obstacle::Selector))
+        stuck.or(denied).or(Some(Obstacle::Selector))
     }
 
     /// Why a consumer does not take a message, to follow "the consumer".

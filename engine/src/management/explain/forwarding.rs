@@ -199,11 +199,19 @@ pub(super) fn check_remote_consumers(of: Subject<'_>, report: &mut Report) -> bo
             entry.message.id,
             selectors.join("; ")
         );
-        report.add(
-            "selector-mismatch",
-            text,
-            "Correct the selector, or add a consumer without one.",
-        );
+        let mut properties = of.cx.settings.management.role_properties();
+        let is_set = |name: &str| entry.message.all_properties().any(|(it, _)| it == name);
+        if properties.any(is_set) {
+            let text = format!(
+                "{text}. The message requires a role, and BrokerMessageAuthorizationPlugin adds each consumer's roles to its selector."
+            );
+            let remedy =
+                "Add a consumer whose user has that role, and whose selector accepts the message.";
+            report.add("missing-role", text, remedy);
+        } else {
+            let remedy = "Correct the selector, or add a consumer without one.";
+            report.add("selector-mismatch", text, remedy);
+        }
     }
     report.findings.len() == before
 }

@@ -31,11 +31,13 @@ pub enum Table {
     MirrorSpans = 8,
     /// The key is the name of a connection router, a NUL and a client's key; the value is the node id of its target.
     RouterTargets = 9,
+    /// The key is the match of address settings that management has set; the value is the JSON of their stamps.
+    Stamps = 10,
 }
 
 impl Table {
     /// Every table, by number.
-    pub(crate) const ALL: [Self; 10] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::Groups,
         Self::Deletions,
         Self::ScaleDowns,
@@ -46,6 +48,7 @@ impl Table {
         Self::MirrorAcknowledgements,
         Self::MirrorSpans,
         Self::RouterTargets,
+        Self::Stamps,
     ];
     /// The tables that format level 2 can store.
     pub(crate) const OF_LEVEL_2: [Self; 5] = *Self::ALL.first_chunk().expect("the first five");

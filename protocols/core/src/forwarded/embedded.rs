@@ -9,7 +9,7 @@
 //! The body of a large one is the encoding. The *extra properties* are those that the broker keeps beside the encoding.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use hind_model::message::properties::{DEAD_REASON, DEAD_TIME, FOUND_OUT, is_forwarding_header};
+use hind_model::message::properties::{FOUND_OUT, is_forwarding_header};
 use hind_model::message::{Message, Properties, Value};
 use hind_model::value::amqp::raw;
 use hind_model::value::core::{Cursor, DecodeError, Utf16, put_block, put_properties, put_simple};
@@ -73,9 +73,7 @@ pub(super) fn after_head(message: &Message) -> (Bytes, &[u8]) {
 /// The encoded extra properties: the address, the forwarding headers and the origin of a copy.
 pub(super) fn extra_properties(outgoing: &Outgoing<'_>) -> BytesMut {
     let is_extra = |name: &str| {
-        is_forwarding_header(name.as_bytes())
-            || FOUND_OUT.iter().any(|(own, _)| *own == name)
-            || [DEAD_REASON, DEAD_TIME].contains(&name)
+        is_forwarding_header(name.as_bytes()) || FOUND_OUT.iter().any(|(own, _)| *own == name)
     };
     let extra = outgoing
         .properties

@@ -30,6 +30,7 @@ use crate::scenarios::client::{attach, published};
 use crate::scenarios::cluster::nodes::{Nodes, clustered, connection_of, connector};
 use crate::scenarios::min_in_sync;
 use crate::scenarios::pairs::{self, Pair};
+use crate::scenarios::required_roles::{ROLE, add_plugin};
 use crate::scenarios::xa::{IN, WORK, xid};
 use Stage::{Across, Alone, On};
 
@@ -81,6 +82,8 @@ const STAGES: &[(&str, Stage)] = &[
     ("consumer-stopped", On(PLAIN, DEFAULTS, |it| { it.consume_from_q(2); it.ask(2, Command::Session(SESSION, SessionCommand::Stop(None))); it.produce_for_q(1) })),
     ("exclusive-pinned", On(Some(r#","exclusive":true"#), DEFAULTS, |it| { it.consume_one_from_q(2); it.produce_for_q(2); it.consume_from_q(3) })),
     ("group-pinned", On(PLAIN, DEFAULTS, |it| { it.consume_one_from_q(2); it.produce_with(2, GROUP_ID, Value::Text("g")); it.consume_from_q(3) })),
+    ("missing-role", On(PLAIN, |_, it| add_plugin(it), |it| { it.consume_from_q(2); it.produce_with(1, ROLE, Value::Text("x")) })),
+    ("missing-role", Across(|of, it| { REDISTRIBUTING(of, it); add_plugin(it) }, |it, a, b| { it[a].produce_with(1, ROLE, Value::Text("x")); it[b].consume_from_q(2) })),
     ("selector-mismatch", On(PLAIN, DEFAULTS, |it| { it.select_from_q(2); it.produce_for_q(1) })),
     ("selector-mismatch", Across(REDISTRIBUTING, |it, a, b| { it[a].produce_for_q(1); it[b].select_from_q(2) })),
     ("no-credit", On(PLAIN, DEFAULTS, |it| { it.consume_one_from_q(2); it.produce_for_q(2) })),

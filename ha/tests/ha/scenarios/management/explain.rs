@@ -23,6 +23,7 @@ use super::queries::{invoke, queue};
 use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published};
 use crate::scenarios::pairs::Pair;
+use crate::scenarios::required_roles::{add_plugin, only_for};
 use crate::scenarios::xa::{IN, WORK, xid};
 
 const HEALTHY: [&str; 0] = [];
@@ -606,4 +607,19 @@ fn thousands_of_consumers_and_messages_are_explained_within_one_turn() {
     let before = broker.node.engine().work_done();
     assert_eq!(broker.causes(), ["selector-mismatch"]);
     assert!(broker.node.engine().work_done() - before < 3 * BUDGET);
+}
+
+#[test]
+fn a_message_that_requires_a_role_which_no_consumer_has_is_explained() {
+    let mut settings = Settings::default();
+    add_plugin(&mut settings);
+    let mut broker = staged(Broker::start(settings), "");
+    broker.consume_from_q(2);
+    broker.send(1, only_for("cat", message("q", "x")), Some(Anycast));
+    assert_eq!(broker.causes(), ["missing-role"]);
+    let explanation = broker.explanation(r#"["q",null]"#).to_string();
+    let expected = "its property requiredRole requires the role cat, which the consumer on connection 2 (bob) lacks";
+    assert!(explanation.contains(expected), "{explanation}");
+    broker.consume_from_q(3);
+    assert_eq!(broker.causes(), HEALTHY);
 }
