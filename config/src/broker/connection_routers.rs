@@ -10,6 +10,7 @@ use std::time::Duration;
 use hind_model::ha::cluster::{Cluster, DiscoveryGroup, DnsGroup, Peers};
 use hind_model::ha::connector::Connector;
 use hind_model::security::user::Credentials;
+use hind_model::settings::SEE_PLUGINS;
 
 use crate::broker::acceptors::Acceptor;
 use crate::broker::connectors::Connectors;
@@ -266,7 +267,7 @@ fn policy(element: &Element, prefix: &str, findings: &mut Findings) -> Option<Po
         }
         _ => {
             let problem = format!(
-                "unknown policy {}; Hind cannot load a Java class",
+                "unknown policy {}; Hind cannot load a Java class {SEE_PLUGINS}",
                 shown(&name)
             );
             let error = ConfigError::new(position, "policy", problem);

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
+use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting, SEE_PLUGINS};
 
 use crate::broker::addresses::{Address, filter};
 use crate::error::{ConfigError, Findings};
@@ -106,7 +106,7 @@ pub(crate) fn headers(
     let class = named.or(element.child("transformer-class-name"))?;
     if class.text != ADD_HEADERS {
         let problem = format!(
-            "the transformer {} is a Java class, which Hind cannot load; messages would be {moved} unchanged",
+            "the transformer {} is a Java class, which Hind cannot load; messages would be {moved} unchanged {SEE_PLUGINS}",
             shown(&class.text)
         );
         let error = ConfigError::new(&class.text_position, &class.name, problem);

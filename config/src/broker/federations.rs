@@ -8,7 +8,7 @@ use hind_model::address::settings::Factor;
 use hind_model::ha::cluster::Peers;
 use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::user::Credentials;
-use hind_model::settings::ADD_HEADERS;
+use hind_model::settings::{ADD_HEADERS, SEE_PLUGINS};
 use hind_model::site::{
     AutoDelete, BrokerConnection, CoreStream, Downstream, Match, Policy, Scope, SiteSettings, Wire,
     referenced_policies,
@@ -285,7 +285,7 @@ impl Federation<'_> {
         let class = transformer.child("class-name").map_or("", |it| &it.text);
         if class != ADD_HEADERS {
             let problem = format!(
-                "the transformer {} is a Java class, which Hind cannot load; messages would be federated unchanged",
+                "the transformer {} is a Java class, which Hind cannot load; messages would be federated unchanged {SEE_PLUGINS}",
                 shown(class)
             );
             let error = ConfigError::new(&transformer.position, &transformer.name, problem);

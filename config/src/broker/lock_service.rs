@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use hind_model::ha::kubernetes::{ApiServer, KubernetesLease, OBJECT_NAME, is_object_name};
 use hind_model::ha::policy::{Etcd, LockService, TlsParameters, ZooKeeper};
+use hind_model::settings::SEE_PLUGINS;
 
 use crate::error::{ConfigError, Effective, Findings, Level, Origin};
 use crate::nearest::nearest;
@@ -82,7 +83,10 @@ pub(crate) fn read(
         return Some(LockService::Kubernetes(kubernetes(&mut properties)));
     }
     let position = class.map_or(&manager.position, |class| &class.text_position);
-    let problem = format!("{} is a Java class, which Hind cannot load", shown(name));
+    let problem = format!(
+        "{} is a Java class, which Hind cannot load {SEE_PLUGINS}",
+        shown(name)
+    );
     let error = ConfigError::new(position, "class-name", problem);
     let expected = format!("{}, {}, {KUBERNETES} or {ETCD}", ZOOKEEPER[0], FILE[0]);
     findings.error(error.expected(expected));

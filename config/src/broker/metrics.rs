@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<metrics>` and `<metrics-plugin>`. Hind always serves Prometheus metrics, so a plugin's class is only judged by its name.
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::error::{Findings, Level};
 use crate::xml::Element;
 use crate::xml::check::shown;
@@ -18,7 +20,9 @@ pub(crate) fn check(core: &Element, findings: &mut Findings) {
         } else if class.value.to_lowercase().contains("prometheus") {
             continue;
         } else {
-            "is a Java class, which Hind cannot load; only Prometheus metrics are served"
+            &format!(
+                "is a Java class, which Hind cannot load; only Prometheus metrics are served {SEE_PLUGINS}"
+            )
         };
         let text = format!("the metrics plugin {} {problem}", shown(&class.value));
         findings.note(Level::Warn, &class.position, "plugin", text);

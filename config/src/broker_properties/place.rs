@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Maps a property key to the equivalent element or attribute of broker.xml.
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::error::Position;
 use crate::nearest::nearest;
 use crate::properties_file::bean_boolean;
@@ -435,7 +437,7 @@ fn factory(element: &mut Element, setting: Setting<'_>) -> Result<(), PropertyEr
         }
         _ => Err(PropertyError::Refused(Fault::new(
             format!(
-                "{:?} is a Java class, which Hind cannot load",
+                "{:?} is a Java class, which Hind cannot load {SEE_PLUGINS}",
                 setting.value
             ),
             format!("{PACKAGE}netty.NettyAcceptorFactory or {PACKAGE}netty.NettyConnectorFactory"),

@@ -3,6 +3,8 @@
 
 pub mod web;
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::file_error::FileError;
 use crate::percent;
 use crate::security::login_grammar::hint;
@@ -132,7 +134,9 @@ impl Bootstrap {
                     "web" => {}
                     "component" => reader.warn(
                         element,
-                        "<component> is ignored: Hind cannot load Java classes".to_owned(),
+                        format!(
+                            "<component> is ignored: Hind cannot load Java classes {SEE_PLUGINS}"
+                        ),
                     ),
                     other => reader.unknown(
                         "element",
@@ -206,7 +210,7 @@ impl<'a> Reader<'a> {
         if class != BASIC {
             let text = format!(
                 "security-manager {class} is not supported, only {BASIC} is; refusing to start because logins would \
-                 not be checked as written"
+                 not be checked as written {SEE_PLUGINS}"
             );
             self.fault(element, text);
             return None;

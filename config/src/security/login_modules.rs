@@ -3,6 +3,8 @@
 
 use std::time::Duration;
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::file_error::FileError;
 use crate::nearest::{near_miss, nearest};
 use crate::properties_file::bean_boolean;
@@ -221,7 +223,7 @@ pub(crate) fn resolve(
                     "unknown login module {class}; did you mean {name}?"
                 ))]),
                 None => Unusable::Missing(format!(
-                    "login module {class} is a Java class that Hind cannot load"
+                    "login module {class} is a Java class that Hind cannot load {SEE_PLUGINS}"
                 )),
             });
         }

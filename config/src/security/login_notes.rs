@@ -62,7 +62,7 @@ fn ldap_reason(name: &str, value: &str, ldap: &LdapLogin) -> Option<(Level, &'st
         "initialContextFactory" if value != "com.sun.jndi.ldap.LdapCtxFactory" => (
             Level::Warn,
             "Hind loads no Java classes. If this one sets up TLS or credentials, use an ldaps:// URL and \
-             connectionUsername instead",
+             connectionUsername instead (manual: Replacing plugins, guides/plugins.md)",
         ),
         "connectionProtocol" if !ldap.servers().iter().all(LdapServer::uses_tls) => (
             Level::Warn,

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `password-codec` and `mask-password`: how `ENC(…)` in this configuration is read.
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::error::{ConfigError, Findings, Position};
 use crate::security::masked::{self, DEFAULT_KEY};
 use crate::value;
@@ -46,7 +48,7 @@ impl Codec {
             let class = codec.text.split(';').next().unwrap_or_default().trim();
             if !class.is_empty() && !CODECS.contains(&class) {
                 let problem = format!(
-                    "the codec {} is a Java class of your own, which Hind cannot load",
+                    "the codec {} is a Java class of your own, which Hind cannot load {SEE_PLUGINS}",
                     shown(class)
                 );
                 let error = ConfigError::new(&codec.text_position, "password-codec", problem);

@@ -2,6 +2,8 @@
 //! Rewrites what Artemis starts on but the vocabulary rejects into what it means there, with a warning, before the
 //! tree is checked.
 
+use hind_model::settings::SEE_PLUGINS;
+
 use crate::error::{ConfigError, Findings, Level, Position};
 use crate::value::Kind;
 use crate::vocabulary::{Place, ROOT, Vocabulary, Word};
@@ -103,7 +105,7 @@ pub(crate) fn values(core: &mut Element, vocabulary: &Vocabulary, findings: &mut
         remove(
             core,
             "password-codec",
-            "no password in the file is masked",
+            &format!("no password in the file is masked {SEE_PLUGINS}"),
             findings,
         );
     }

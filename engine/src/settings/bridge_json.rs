@@ -11,7 +11,7 @@ use hind_model::json::Json;
 use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::user::Credentials;
 use hind_model::selector::Selector;
-use hind_model::settings::{BridgeDeployment, ClusterSettings, DivertRouting};
+use hind_model::settings::{BridgeDeployment, ClusterSettings, DivertRouting, SEE_PLUGINS};
 
 use super::divert_json::{headers_of, routing_of};
 
@@ -80,6 +80,7 @@ impl Members<'_> {
         let value = self.0.get(name).filter(|it| **it != Json::Null);
         let invalid = |value: &Json| match name {
             "password" => "password is not a string".to_owned(),
+            "transformer-configuration" => format!("{name} cannot be {value} {SEE_PLUGINS}"),
             _ => format!("{name} cannot be {value}"),
         };
         value

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::json::Json;
-use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
+use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting, SEE_PLUGINS};
 
 use crate::failure::Failure;
 
@@ -67,9 +67,11 @@ pub(crate) fn parse_object(text: &str) -> Result<Vec<(String, Json)>, Failure> {
 
 /// The failure for a member that [`set`] has refused.
 pub(crate) fn invalid_member(name: &str, value: &Json) -> Failure {
-    Failure::new(format!(
-        "Invalid divert configuration: {name} is unknown or cannot be {value}"
-    ))
+    let text = format!("Invalid divert configuration: {name} is unknown or cannot be {value}");
+    Failure::new(match name {
+        "transformer-configuration" => format!("{text} {SEE_PLUGINS}"),
+        _ => text,
+    })
 }
 
 /// Reads a divert from named values; `null` leaves a member unset.

@@ -2,7 +2,7 @@
 //! Stored diverts and bridges, as the JSON of `createDivert` and `createBridge`.
 
 use hind_model::json::Json;
-use hind_model::settings::ADD_HEADERS;
+use hind_model::settings::{ADD_HEADERS, SEE_PLUGINS};
 use hind_model::value::core::{Cursor, DecodeError};
 
 use super::field::{self, Field};
@@ -72,6 +72,8 @@ pub(super) fn check_transformer(of: &Json) -> Result<(), String> {
     let transformer = of.get("transformer-configuration");
     match transformer.map_or("", |it| text(it, "class-name")) {
         "" | ADD_HEADERS => Ok(()),
-        class => Err(format!("Hind cannot run the Java transformer {class}")),
+        class => Err(format!(
+            "Hind cannot run the Java transformer {class} {SEE_PLUGINS}"
+        )),
     }
 }

@@ -10,7 +10,7 @@ use hind_model::ha::cluster::Peers;
 use hind_model::ha::connector::Connector;
 use hind_model::outgoing::{Retry, Timeouts};
 use hind_model::security::user;
-use hind_model::settings::ADD_HEADERS;
+use hind_model::settings::{ADD_HEADERS, SEE_PLUGINS};
 use hind_model::site::{
     self, AutoDelete, BrokerConnection, CoreStream, Downstream, Match, Scope, Wire,
 };
@@ -273,7 +273,7 @@ fn policies(
         policy.priority_adjustment = policy.priority_adjustment.saturating_add(adjustment);
         policy.headers = headers(request, transformer).ok_or_else(|| {
             let name = shown();
-            format!("the transformer of policy {name} is missing, or is a Java class other than {ADD_HEADERS}")
+            format!("the transformer of policy {name} is missing, or is a Java class other than {ADD_HEADERS} {SEE_PLUGINS}")
         })?;
         Ok(Arc::new(policy))
     };

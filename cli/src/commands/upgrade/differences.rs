@@ -8,13 +8,17 @@ use hind_config::Origin;
 use hind_instance::configuration::{Configuration, Remark};
 use hind_instance::definitions::SOURCES;
 use hind_instance::launch::is_same_file;
+use hind_model::settings::SEE_PLUGINS;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 /// Beginnings of JVM options whose loss an operator would notice, each with the consequence.
 const LOST_OPTIONS: [(&str, &str); 5] = [
-    ("-javaagent:", "Hind runs no Java agent"),
+    (
+        "-javaagent:",
+        "Hind runs no Java agent (manual: Replacing plugins, guides/plugins.md)",
+    ),
     (
         "-Dcom.sun.management.jmxremote.port=",
         "Hind has no JMX connector; use Jolokia",
@@ -84,9 +88,10 @@ pub fn of_files(instance: &Instance, notes: &mut Vec<Remark>) {
             .is_some_and(|it| it == "jar" || it == "zip")
     });
     jars.sort();
-    let text =
-        "is not loaded: Hind runs no Java plugins, interceptors, transformers or login modules";
-    notes.extend(jars.iter().map(|jar| Remark::about(jar, text)));
+    let text = format!(
+        "is not loaded: Hind runs no Java plugins, interceptors, transformers or login modules {SEE_PLUGINS}"
+    );
+    notes.extend(jars.iter().map(|jar| Remark::about(jar, &text)));
 
     let (Ok(program), Ok(owner)) = (launcher::program(), fs::metadata(&instance.directory)) else {
         return;

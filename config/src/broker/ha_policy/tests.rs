@@ -514,7 +514,7 @@ fn invalid_ha_policies_are_refused_with_the_expected_value() {
         ),
         (
             in_pair("<manager><class-name>org.example.Mine</class-name></manager>"),
-            "\"org.example.Mine\" is a Java class, which Hind cannot load; expected \
+            "\"org.example.Mine\" is a Java class, which Hind cannot load (manual: Replacing plugins, guides/plugins.md); expected \
                 org.apache.activemq.artemis.lockmanager.zookeeper.CuratorDistributedLockManager, \
                 org.apache.activemq.artemis.lockmanager.file.FileBasedLockManager, \
                 org.apache.artemis.lock.kube.KubeLockManager or etcd",

@@ -7,6 +7,8 @@ use hind_tls::{ClientAuth, Options, Secret, StoreFile};
 use regex::Regex;
 use roxmltree::Node;
 
+use hind_model::settings::SEE_PLUGINS;
+
 use super::Reader;
 use crate::file_error::FileError;
 use crate::security::login_grammar::hint;
@@ -128,7 +130,7 @@ impl Reader<'_> {
         if web.has_attribute("customizer") {
             self.warn(
                 web,
-                "customizer is ignored: Hind cannot load Java classes".to_owned(),
+                format!("customizer is ignored: Hind cannot load Java classes {SEE_PLUGINS}"),
             );
         }
         if self.flag(web, "webContentEnabled") == Some(true) {
@@ -262,7 +264,7 @@ impl Reader<'_> {
         {
             self.fault(
                 binding,
-                "passwordCodec is a Java class of your own, which Hind cannot load".to_owned(),
+                format!("passwordCodec is a Java class of your own, which Hind cannot load {SEE_PLUGINS}"),
             );
             return None;
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::message::{Kind, Message, Original};
-use hind_model::settings::ADD_HEADERS;
+use hind_model::settings::{ADD_HEADERS, SEE_PLUGINS};
 use hind_model::site::{AutoDelete, Direction, Match, Policy, PolicyKind, Resource, Scope};
 use hind_model::value::amqp::descriptor::{AMQP_VALUE, MESSAGE_ANNOTATIONS};
 
@@ -227,7 +227,7 @@ pub(crate) fn read(
         Some(other) => {
             let class = excerpt(&text(&other));
             return Err(format!(
-                "Hind cannot load the transformer {class}; it has only {ADD_HEADERS}"
+                "Hind cannot load the transformer {class}; it has only {ADD_HEADERS} {SEE_PLUGINS}"
             ));
         }
     }
