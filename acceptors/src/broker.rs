@@ -16,6 +16,7 @@ use hind_connections::deferred::DeferredEffects;
 use hind_connections::login::LoginChecker;
 use hind_connections::peer::Peers;
 use hind_connections::peer::cluster;
+use hind_connections::rate_limits::RateLimits;
 use hind_connections::runtime::backlog::Backlog;
 use hind_connections::runtime::turn::{DiskPort, NodeInterface, Turn};
 use hind_connections::vote_server::{VoteServer, VoteServerOptions};
@@ -106,7 +107,13 @@ impl Broker {
         let signals = signals.map_err(failing("the signal handlers cannot be installed"))?;
         let disks = Arc::new(Disks::new(&options, parking));
         let deferred = Arc::new(DeferredEffects::default());
-        let context = Arc::new(context(&options, node, disks.port(&options), &deferred));
+        let context = Arc::new(context(
+            &options,
+            settings,
+            node,
+            disks.port(&options),
+            &deferred,
+        ));
         let turn = Arc::clone(&context.turn);
         let lock_monitor = settings.map(|it| it.lock_monitor).unwrap_or_default();
         let store = store_lock(&options, lock_monitor)?;
@@ -206,13 +213,18 @@ fn raise_descriptor_limit() {
 
 fn context(
     options: &BrokerOptions,
+    settings: Option<&Settings>,
     node: Box<dyn NodeInterface>,
     disk: DiskPort,
     deferred: &Arc<DeferredEffects>,
 ) -> SharedContext {
     let clock = Clock::start();
     let backlog = Arc::new(Backlog::new(options.backlog_limit));
-    let peers = Peers::new(options.peers.clone(), options.dialer.clone());
+    let mut peers = Peers::new(options.peers.clone(), options.dialer.clone());
+    let web = options.web_server.as_ref();
+    let throttle = web.and_then(|it| it.login_throttle()).unwrap_or_default();
+    peers.throttle = Arc::clone(&throttle);
+    let management = settings.map_or("", |it| &it.management.requests);
     let peers = Arc::new(peers.with_network_check(options.network_check.clone()));
     let turn = Turn::with_queues(
         node,
@@ -222,7 +234,10 @@ fn context(
         Arc::clone(&backlog),
         Arc::clone(peers.queue()),
     );
-    SharedContext {
+    let context = SharedContext {
+        rates: RateLimits::new(management.into()),
+        throttle,
+        refused_connections: parking_lot::Mutex::default(),
         peers,
         vote_server: OnceLock::new(),
         routing: OnceLock::new(),
@@ -237,7 +252,11 @@ fn context(
         node_id: OnceLock::new(),
         names: Names::default(),
         next_connection: AtomicU64::new(1),
+    };
+    if let Some(settings) = settings {
+        context.configure_rates(&settings.rates);
     }
+    context
 }
 
 /// The first line of a broker (AMQ221000).
@@ -300,6 +319,7 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
     };
     match VoteServer::open(file, context.clock) {
         Ok(mut vote_server) => {
+            vote_server.throttle = Arc::clone(&context.throttle);
             if let Some(address) = &context.turn.pair_address {
                 let topology = context.turn.watch_topology();
                 vote_server = vote_server.of_broker(Arc::clone(address), topology);

@@ -33,6 +33,7 @@ use hind_logging::catalogue::{journal, limits, log_files, server};
 use hind_logging::line::Line;
 use hind_logging::lines::{self, Announcer};
 use hind_logging::pair_lines;
+use hind_model::security::rates::Throttling;
 use hind_routers::ConnectionRouters;
 use hind_startup::disks::Disks;
 use hind_startup::options::{AcceptorOptions, BrokerOptions};
@@ -103,6 +104,7 @@ pub struct Supervisor {
     deferred: Arc<DeferredEffects>,
     /// The state that the node has last been given.
     reported: Option<HostState>,
+    reported_throttling: Throttling,
 }
 
 impl Supervisor {
@@ -157,6 +159,7 @@ impl Supervisor {
             drained: Arc::default(),
             deferred: Arc::default(),
             reported: None,
+            reported_throttling: Throttling::default(),
         }
     }
 
@@ -307,7 +310,7 @@ impl Supervisor {
             DeferredEffect::Door(HostCommand::Manage(ticket, it)) => self.manage(ticket, it),
             DeferredEffect::Managed(ticket, answer) => self.answer(ticket, answer),
             DeferredEffect::Rebuild(removed, added) => {
-                self.reload_routers();
+                self.reload_own_settings();
                 if !(removed.is_empty() && added.is_empty()) {
                     self.replace_acceptors(&removed, added).await;
                 }

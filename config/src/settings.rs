@@ -6,6 +6,7 @@ use std::time::Duration;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::address::stamps::Stamps;
+use hind_model::security::rates::RateSettings;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
 use hind_model::ha::cluster::Cluster;
@@ -32,7 +33,7 @@ use crate::broker::plugins::BrokerPlugins;
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
     address_settings, cluster_connections, diverts, forwarding, ha_policy, lone_pair, metrics,
-    network_check, passive_note, plugins,
+    network_check, passive_note, plugins, rate_limits,
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
@@ -82,6 +83,9 @@ pub struct Settings {
     pub address_settings: Vec<(String, AddressSettingsOverrides)>,
     /// Permissions and other security settings.
     pub security: SecuritySettings,
+    /// How fast users may send, and whether wrong passwords are throttled.
+    #[doc(hidden)]
+    pub rates: RateSettings,
     /// The wildcard syntax of addresses.
     pub wildcards: WildcardSyntax,
     /// Settings and permissions of addresses whose name is a UUID are looked up under this prefix.
@@ -218,6 +222,7 @@ pub(crate) fn read(
         addresses,
         address_settings: address_settings::read(core, findings),
         security: security_settings::read(core, findings),
+        rates: rate_limits::read(core, findings),
         wildcards,
         literal_match_markers,
         uuid_namespace,

@@ -23,6 +23,8 @@ pub mod login_verdict;
 #[doc(hidden)]
 pub mod outgoing;
 pub mod peer;
+#[doc(hidden)]
+pub mod rate_limits;
 pub mod runtime;
 pub mod session_permits;
 pub mod socket;

@@ -135,6 +135,16 @@ pub struct UserFile {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Rejected;
 
+/// Why a login was rejected.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Denial {
+    /// The credentials are wrong.
+    Wrong,
+    /// They may be right: a module could not reach its server, and no other has found the password wrong.
+    Unavailable,
+}
+
 /// Runs an [`Authenticator`] for a bounded number of logins at a time. It caches successful logins, and delays the response to
 /// failed ones. A login that waits for a provider holds neither a slot nor a thread.
 pub struct LoginChecker {
@@ -213,6 +223,7 @@ impl LoginChecker {
         mailbox: Arc<Mailbox>,
         rejected: impl FnOnce(Option<String>) + Send + 'static,
     ) {
+        let rejected = |user, _| rejected(user);
         self.check_expiring(
             login,
             Proof::Ordinary,
@@ -231,7 +242,7 @@ impl LoginChecker {
         proof: Proof,
         certificate: Option<Arc<Certificate>>,
         mailbox: Arc<Mailbox>,
-        rejected: impl FnOnce(Option<String>) + Send + 'static,
+        rejected: impl FnOnce(Option<String>, Denial) + Send + 'static,
         admitted: impl FnOnce(&Mailbox, Option<Expiry>) + Send + 'static,
     ) {
         let applicant = Applicant {
@@ -260,7 +271,7 @@ impl LoginChecker {
             let user = user.map(|it| token::redacted(it).to_owned());
             let certificate = applicant.certificate.clone();
             let found = match is_refuted {
-                true => Some(Err(Rejected)),
+                true => Some(Err(Denial::Wrong)),
                 false => {
                     checker
                         .authenticate(applicant, proof, Some(&connection))
@@ -274,8 +285,8 @@ impl LoginChecker {
                         checker.admit(&mailbox, ticket, accepted, takes_over, admitted);
                     }
                 }
-                Err(Rejected) => {
-                    rejected(user.clone());
+                Err(denial) => {
+                    rejected(user.clone(), denial);
                     tokio::time::sleep(checker.options.failure_delay).await;
                     let subject = certificate.map(|it| it.subject().to_owned());
                     let refusal = Refusal::NotAuthenticated { user, subject };
@@ -313,7 +324,7 @@ impl LoginChecker {
         applicant: Applicant,
         proof: Proof,
         connection: Option<&Weak<Mailbox>>,
-    ) -> Option<Result<Accepted, Rejected>> {
+    ) -> Option<Result<Accepted, Denial>> {
         let slots = match applicant.credentials.password.as_deref() {
             Some(password) if token::is_jwt(password) => &self.token_slots,
             _ => &self.slots,
@@ -344,8 +355,9 @@ impl LoginChecker {
                         ..rest
                     }
                 }
+                Ok((Verdict::Rejected, check)) => return Some(Err(Reply::denial(&check.replies))),
                 // A panic in a login module rejects the login.
-                Ok((Verdict::Rejected, _)) | Err(_) => return Some(Err(Rejected)),
+                Err(_) => return Some(Err(Denial::Wrong)),
             }
         }
     }
@@ -353,15 +365,22 @@ impl LoginChecker {
     /// Authenticates a client of the web server, which holds no session permit. The caller delays a refusal by
     /// [`Self::failure_delay`].
     #[doc(hidden)]
-    pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Option<Identity> {
+    pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Denial> {
         let accepted = match self.cached(&applicant, Proof::Ordinary) {
             Some(accepted) => accepted,
             None => self
                 .authenticate(applicant, Proof::Ordinary, None)
-                .await?
-                .ok()?,
+                .await
+                .ok_or(Denial::Unavailable)??,
         };
-        Some(accepted.identity)
+        Ok(accepted.identity)
+    }
+
+    /// See [`Attempt::realm`](crate::login_throttle::Attempt::realm).
+    #[doc(hidden)]
+    pub fn realm(&self) -> u64 {
+        let own = std::ptr::from_ref(self).addr() as u64;
+        own.rotate_left(32) ^ self.options.authenticator.generation()
     }
 
     #[doc(hidden)]

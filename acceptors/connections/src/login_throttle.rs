@@ -1,13 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Limits how fast a client can guess passwords.
 
+mod shared;
+
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
+pub use shared::{SharedThrottle, is_token, wall_time};
+
 /// The entries of each table. A full table drops the half whose times are the oldest.
 const ENTRIES_MAX: usize = 16_384;
+/// All failures are forgiven after this time, however many were checked in parallel.
+const DEBT_MAX: Duration = Duration::from_secs(300);
 
 /// A login with a password.
 #[derive(Clone, Copy)]
@@ -20,6 +26,10 @@ pub struct Attempt<'a> {
     pub user: &'a str,
     /// Kept only as part of a keyed hash.
     pub password: &'a str,
+    /// Differs between realms, and after a change of their users. A password that was wrong may be right then.
+    pub realm: u64,
+    /// It is another broker's greeting, which the failures of other users must not hold up.
+    pub is_of_broker: bool,
 }
 
 impl std::fmt::Debug for Attempt<'_> {
@@ -105,7 +115,7 @@ impl LoginThrottle {
     /// A limit has been reached. The refused attempt does not count.
     pub fn check(&mut self, attempt: &Attempt<'_>, now: Instant) -> Result<(), Throttled> {
         let is_known = self.admitted.contains_key(&self.key(Scope::User, attempt));
-        let scopes = if is_known {
+        let scopes = if is_known || attempt.is_of_broker {
             &[Scope::Password, Scope::User][..]
         } else {
             &Scope::ALL
@@ -145,7 +155,13 @@ impl LoginThrottle {
             if bucket.full_at < now {
                 *bucket = unused;
             }
-            bucket.full_at += scope.limit().1;
+            let (free, period) = scope.limit();
+            // Parallel attempts overdraw a bucket. With one password they are no further guesses.
+            let debt_max = match scope {
+                Scope::Password => period * free,
+                _ => DEBT_MAX,
+            };
+            bucket.full_at = (bucket.full_at + period).min(now + debt_max);
         }
     }
 
@@ -157,11 +173,17 @@ impl LoginThrottle {
     }
 
     fn key(&self, scope: Scope, attempt: &Attempt<'_>) -> u64 {
-        let client = (attempt.peer.to_canonical(), attempt.forwarded.map(network));
+        let client = match attempt.is_of_broker {
+            true => (attempt.network(), None),
+            false => (attempt.peer.to_canonical(), attempt.forwarded.map(network)),
+        };
         // LDAP ignores case and surrounding spaces.
         let user = || attempt.user.trim().to_lowercase();
         match scope {
-            Scope::Password => self.hash(scope, (client, attempt.user, attempt.password)),
+            Scope::Password => self.hash(
+                scope,
+                (client, attempt.realm, attempt.user, attempt.password),
+            ),
             Scope::User => self.hash(scope, (client, user())),
             Scope::Client => self.hash(scope, client),
             Scope::Network => self.hash(scope, attempt.network()),
@@ -173,7 +195,8 @@ impl LoginThrottle {
     }
 }
 
-fn network(address: IpAddr) -> IpAddr {
+/// An IPv4 address, or the /64 of an IPv6 address.
+pub(crate) fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
         address @ IpAddr::V4(_) => address,
@@ -181,7 +204,10 @@ fn network(address: IpAddr) -> IpAddr {
 }
 
 /// Makes room for the entries of one attempt.
-fn make_room<T>(table: &mut HashMap<u64, T>, time: impl Fn(&T) -> Instant) {
+pub(crate) fn make_room<K: Copy + Ord + Hash, T>(
+    table: &mut HashMap<K, T>,
+    time: impl Fn(&T) -> Instant,
+) {
     if table.len() + Scope::ALL.len() > ENTRIES_MAX {
         let mut entries = Vec::from_iter(table.iter().map(|(key, it)| (time(it), *key)));
         let (older, ..) = entries.select_nth_unstable(ENTRIES_MAX / 2);
@@ -222,6 +248,8 @@ mod tests {
                 forwarded: addresses.next(),
                 user,
                 password,
+                realm: 0,
+                is_of_broker: user == "cluster",
             };
             self.throttle.check(&attempt, self.now)?;
             match password {
@@ -322,6 +350,18 @@ mod tests {
         }
         assert_eq!(refusals.len(), 100 - 5 - 9);
         assert_eq!(refusals.iter().filter(|it| it.is_first).count(), 1);
+    }
+
+    #[test]
+    fn a_broker_is_held_up_only_by_guesses_of_its_own_password_from_its_network() {
+        let mut logins = Logins::new();
+        logins.guess(|it| ("2001:db8::1".into(), it.to_string()));
+        assert!(logins.admits("2001:db8::1", "cluster"));
+        assert_eq!(
+            logins.guess(|it| (format!("2001:db8::{it}"), "cluster".into())),
+            5
+        );
+        assert!(!logins.admits("2001:db8::1", "cluster"));
     }
 
     #[test]

@@ -5,10 +5,10 @@ use std::fmt;
 use std::pin::Pin;
 use std::time::SystemTime;
 
-use hind_config::security::authentication::Answer;
+use hind_config::security::authentication::{Answer, Reason};
 use hind_model::security::user::Identity;
 
-use crate::login::Rejected;
+use crate::login::{Denial, Rejected};
 
 /// When the token of a login stops being accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -44,6 +44,17 @@ pub struct Reply {
     pub expiry: Option<Expiry>,
     /// Why the module does not accept the password as a token, for the log.
     pub problem: Option<String>,
+}
+
+impl Reply {
+    /// Why the modules that gave these replies have rejected a login.
+    pub(crate) fn denial(replies: &[Self]) -> Denial {
+        let any = |reason| replies.iter().any(|it| it.answer == Answer::No(reason));
+        match any(Reason::NoDirectory) && !any(Reason::WrongPassword) {
+            true => Denial::Unavailable,
+            false => Denial::Wrong,
+        }
+    }
 }
 
 impl From<Answer> for Reply {
@@ -84,5 +95,19 @@ impl fmt::Debug for Verdict {
             Self::Rejected => f.write_str("Rejected"),
             Self::Pending(_) => f.write_str("Pending"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreachable_module_excuses_a_failure_unless_another_has_found_the_password_wrong() {
+        use Reason::{NoDirectory, UnknownUser, WrongPassword};
+        let denial = |reasons: [Reason; 2]| Reply::denial(&reasons.map(|it| Answer::No(it).into()));
+        assert_eq!(denial([UnknownUser, NoDirectory]), Denial::Unavailable);
+        assert_eq!(denial([WrongPassword, NoDirectory]), Denial::Wrong);
+        assert_eq!(denial([UnknownUser, UnknownUser]), Denial::Wrong);
     }
 }

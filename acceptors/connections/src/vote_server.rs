@@ -29,6 +29,7 @@ use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use crate::login_throttle::SharedThrottle;
 use crate::socket::Socket;
 pub use frames::Frames;
 pub use offers::Offer;
@@ -62,6 +63,8 @@ pub struct VoteServer {
     /// `None` in a witness, and in a broker that belongs to no replicated pair.
     own: Option<Arc<OwnAddress>>,
     offers: Offers,
+    /// Throttles guesses of the cluster password.
+    pub throttle: Arc<SharedThrottle>,
 }
 
 impl VoteServer {
@@ -73,6 +76,7 @@ impl VoteServer {
         let voter = Voter::recovered(read(&options.path)?, clock.monotonic());
         Ok(Self {
             options,
+            throttle: Arc::default(),
             clock,
             voter: Mutex::new(Some(voter)),
             connection_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
@@ -181,12 +185,14 @@ impl VoteServer {
             }
         };
         let (member, purpose) = timeout(GREETING, greeting).await.ok()??;
+        let Some(known) = &self.options.member else {
+            return Some(purpose);
+        };
+        let (sent, is_right) = ((&*member.user, &*member.password), *known == member);
         let is_welcome = self
-            .options
-            .member
-            .as_ref()
-            .is_none_or(|known| *known == member);
-        if !is_welcome {
+            .throttle
+            .admits_broker(frames.socket.peer_ip(), sent, is_right);
+        if !is_right {
             arbiters::VOTE_CREDENTIALS_WRONG.log(format!(
                 "Refused a vote request from {} as user {:?}: wrong cluster credentials. Use the same cluster user and \
                  password on the pair and on its voters.",

@@ -131,7 +131,12 @@ impl Host {
     ) -> Option<()> {
         let fields = timeout(TIMEOUT, protocol::read(read.chain(&mut socket))).await;
         let request = Request::decode(&fields.ok()??)?;
-        let reply = if request.member == self.member {
+        let sent = (&*request.member.user, &*request.member.password);
+        let is_right = request.member == self.member;
+        let reply = if context
+            .throttle
+            .admits_broker(socket.peer_ip(), sent, is_right)
+        {
             let (host, own_id) = (Arc::clone(&self), context.node_id.get().cloned());
             let _answering = self.answering.lock().await;
             let answer = spawn_blocking(move || host.answer(&request, own_id.as_deref()));

@@ -68,9 +68,12 @@ impl Supervisor {
         }
     }
 
-    /// Applies the connection routers of a reloaded configuration.
-    pub(super) fn reload_routers(&self) {
+    /// Applies the rate limits and the connection routers of a reloaded configuration.
+    pub(super) fn reload_own_settings(&self) {
         let instance = self.options.instance.as_ref();
+        if let Some(rates) = instance.and_then(|it| it.rate_limits()) {
+            self.context.configure_rates(&rates);
+        }
         if let Some(routers) = instance.and_then(|it| it.connection_routers()) {
             self.routers.configure(&routers);
         }
@@ -107,6 +110,13 @@ impl Supervisor {
         if self.reported.as_ref() != Some(&state) {
             self.reported = Some(state.clone());
             self.context.turn.submit(Input::HostState(Box::new(state)));
+        }
+        let throttling = self.context.throttling();
+        if self.reported_throttling != throttling {
+            self.reported_throttling.clone_from(&throttling);
+            self.context
+                .turn
+                .submit(Input::Throttling(Box::new(throttling)));
         }
     }
 

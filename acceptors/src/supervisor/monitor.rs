@@ -12,6 +12,7 @@ use hind_disk::usage::FreeSpaceLimit;
 use hind_engine::management::facts::Backup;
 use hind_ha::input::DiskUsage;
 use hind_ha::status::{NodeStatus, PairStatus, Phase};
+use hind_model::security::rates::Throttling;
 use hind_model::topology::Topology;
 use hind_startup::disks::Disks;
 use hind_startup::options::BrokerOptions;
@@ -182,6 +183,11 @@ impl Monitor for BrokerMonitor {
     fn lacks_cluster_credentials(&self) -> bool {
         let context = self.context.upgrade();
         context.is_some_and(|it| it.turn.lacks_cluster_credentials)
+    }
+
+    fn throttling(&self) -> Throttling {
+        let context = self.context.upgrade();
+        context.map(|it| it.throttling()).unwrap_or_default()
     }
 
     fn measurements(&self) -> Measurements {

@@ -15,12 +15,14 @@ use hind_config::broker::core::CriticalAnalyzer;
 use hind_config::broker::network_check::NetworkCheck;
 use hind_connections::connector::dialer::Dialer;
 use hind_connections::login::Authenticator;
+use hind_connections::login_throttle::SharedThrottle;
 use hind_connections::peer::cluster::ClusterOptions;
 use hind_disk::usage::{FreeSpaceLimit, Fullest};
 use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
 use hind_logging::line::Line;
 use hind_model::json::Json;
+use hind_model::security::rates::RateSettings;
 
 pub use hind_engine::management::host::{HostAnswer, Password, UserRequest, WebRequest};
 pub use hind_ha::input::Input;
@@ -188,6 +190,12 @@ pub trait InstanceFiles: Send + Sync + fmt::Debug {
     fn connection_routers(&self) -> Option<Vec<ConnectionRouter>> {
         None
     }
+
+    /// The rate limits that were last read; `None` if they are never read again.
+    #[doc(hidden)]
+    fn rate_limits(&self) -> Option<RateSettings> {
+        None
+    }
 }
 
 /// The web server as management sees it. It belongs to the process, and outlives a broker that starts again.
@@ -203,6 +211,12 @@ pub trait WebControl: Send + Sync + fmt::Debug {
 
     /// Forgets its cached logins.
     fn clear_login_cache(&self);
+
+    /// Its throttle of wrong passwords, which the broker's acceptors share.
+    #[doc(hidden)]
+    fn login_throttle(&self) -> Option<Arc<SharedThrottle>> {
+        None
+    }
 }
 
 /// The effects of a change that a [`Watch`] has found.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hind_connections::login::LoginChecker;
+use hind_connections::login_throttle::SharedThrottle;
 use hind_startup::options::{WebControl, WebRequest};
 use hind_web::broker::Pending;
 use tokio::sync::{mpsc, oneshot};
@@ -24,6 +25,7 @@ pub(super) enum Command {
 pub(super) struct Control {
     pub commands: mpsc::UnboundedSender<Command>,
     pub logins: Arc<LoginChecker>,
+    pub throttle: Arc<SharedThrottle>,
     pub is_started: AtomicBool,
 }
 
@@ -49,5 +51,9 @@ impl WebControl for Control {
 
     fn clear_login_cache(&self) {
         self.logins.clear_cache();
+    }
+
+    fn login_throttle(&self) -> Option<Arc<SharedThrottle>> {
+        Some(Arc::clone(&self.throttle))
     }
 }

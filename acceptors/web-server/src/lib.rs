@@ -103,6 +103,7 @@ impl ServerThread {
         let control = Arc::new(Control {
             commands,
             logins: Arc::new(LoginChecker::new(options.login.clone())),
+            throttle: Arc::default(),
             // The broker may read this before the thread has opened the bindings.
             is_started: true.into(),
         });

@@ -5,8 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_connections::login::{Applicant, LoginChecker};
-use hind_connections::login_throttle::Attempt;
+use hind_connections::login::{Applicant, Denial, LoginChecker};
+use hind_connections::login_throttle::{Attempt, is_token};
 use hind_connections::token;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;
@@ -30,14 +30,20 @@ pub(super) struct Client {
     pub certificate: Option<Arc<Certificate>>,
 }
 
-impl Host for Client {
-    fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>> {
+impl Client {
+    async fn identify(&self, credentials: Credentials) -> Result<Identity, Denial> {
         let certificate = self.certificate.clone();
         let applicant = Applicant {
             credentials,
             certificate,
         };
-        Box::pin(self.logins.identify(applicant))
+        self.logins.identify(applicant).await
+    }
+}
+
+impl Host for Client {
+    fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>> {
+        Box::pin(async { self.identify(credentials).await.ok() })
     }
 
     fn attempt<'a>(
@@ -45,16 +51,23 @@ impl Host for Client {
         credentials: &'a Credentials,
         forwarded: Option<IpAddr>,
     ) -> Pending<'a, Result<Option<Identity>, Duration>> {
-        let check = self.authenticate(credentials.clone());
-        // A certificate cannot be guessed.
-        let Some(password) = &credentials.password else {
-            return Box::pin(async { Ok(check.await) });
+        let check = self.identify(credentials.clone());
+        let user = credentials.user.as_deref().unwrap_or_default();
+        // A certificate or a token cannot be guessed.
+        let Some(password) = credentials
+            .password
+            .as_ref()
+            .filter(|it| !is_token(user, it))
+        else {
+            return Box::pin(async { Ok(check.await.ok()) });
         };
         let attempt = Attempt {
             peer: self.remote.ip(),
             forwarded,
-            user: credentials.user.as_deref().unwrap_or_default(),
+            user,
             password,
+            realm: self.logins.realm(),
+            is_of_broker: false,
         };
         Box::pin(self.throttle.run(attempt, check))
     }

@@ -23,6 +23,7 @@ use super::connection::Shared;
 use super::control::{Command, Control};
 use super::listener::Listener;
 use super::request_log::RequestLogger;
+use super::throttle::Throttle;
 use super::{WebOptions, body};
 
 /// How often a binding that has failed is tried again.
@@ -56,7 +57,7 @@ impl Server {
         let shared = Shared {
             site: Site::new(options.site.clone(), broker.clone(), broker.clone()),
             logins: Arc::clone(&control.logins),
-            throttle: Arc::default(),
+            throttle: Arc::new(Throttle::new(Arc::clone(&control.throttle))),
             connections: Arc::default(),
             body_budget: Semaphore::new(body::BUDGET_BYTES),
             header_bytes_max: options.web.header_bytes_max,

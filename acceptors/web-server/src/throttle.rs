@@ -1,81 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Applies the [`LoginThrottle`] to the logins of all bindings, and logs its refusals.
+//! Applies the [`SharedThrottle`] to the logins of all bindings, and logs its refusals.
 
 use std::hash::{BuildHasher, RandomState};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
-use hind_connections::login_throttle::{Attempt, LoginThrottle, Scope, Throttled};
+use hind_connections::login::Denial;
+use hind_connections::login_throttle::{Attempt, SharedThrottle};
 use hind_logging::catalogue::web;
-use hind_logging::quota::Quota;
 use hind_model::security::user::Identity;
-use parking_lot::Mutex;
-
-use super::logins::logged_name;
 
 /// The networks share this many locks.
 const LOCKS: usize = 256;
-const LINES_PER_MINUTE: u32 = 10;
 
 #[derive(Debug)]
 pub(super) struct Throttle {
-    limits: Mutex<LoginThrottle>,
+    limits: Arc<SharedThrottle>,
     /// A network's passwords are checked one at a time, so that parallel connections get no further guesses.
     locks: [tokio::sync::Mutex<()>; LOCKS],
     hasher: RandomState,
-    quota: Quota,
-}
-
-impl Default for Throttle {
-    fn default() -> Self {
-        Self {
-            limits: Mutex::default(),
-            locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
-            hasher: RandomState::new(),
-            quota: Quota::default(),
-        }
-    }
 }
 
 impl Throttle {
+    pub fn new(limits: Arc<SharedThrottle>) -> Self {
+        Self {
+            limits,
+            locks: std::array::from_fn(|_| tokio::sync::Mutex::new(())),
+            hasher: RandomState::new(),
+        }
+    }
+
     /// Runs `check` and counts its result, or returns how long the client must wait.
     pub async fn run(
         &self,
         attempt: Attempt<'_>,
-        check: impl Future<Output = Option<Identity>>,
+        check: impl Future<Output = Result<Identity, Denial>>,
     ) -> Result<Option<Identity>, Duration> {
         let lock = &self.locks[self.hasher.hash_one(attempt.network()) as usize % LOCKS];
         let _only = lock.lock().await;
-        let decision = self.limits.lock().check(&attempt, Instant::now());
-        if let Err(throttled) = decision {
-            self.log(&attempt, throttled);
+        if let Err(throttled) = self.limits.check(&attempt) {
+            if let Some(client) = self.limits.count(&attempt, throttled) {
+                web::LOGINS_THROTTLED.log(format!(
+                    "Too many failed logins at the web server from {client}. Logins {} are throttled with status 429; \
+                     correct the client's password, or block its address.",
+                    throttled.scope.affected()
+                ));
+            }
             return Err(throttled.retry_after);
         }
-        let identity = check.await;
-        match identity {
-            Some(_) => self.limits.lock().succeeded(&attempt, Instant::now()),
-            None => self.limits.lock().failed(&attempt, Instant::now()),
+        let verdict = check.await;
+        if verdict != Err(Denial::Unavailable) {
+            self.limits.record(&attempt, verdict.is_ok());
         }
-        Ok(identity)
-    }
-
-    fn log(&self, attempt: &Attempt<'_>, throttled: Throttled) {
-        if !throttled.is_first || self.quota.admits("", "logins", LINES_PER_MINUTE).is_none() {
-            return;
-        }
-        let (user, peer) = (logged_name(attempt.user), attempt.peer.to_canonical());
-        let client = match attempt.forwarded {
-            Some(client) => format!("{client} (forwarded by {peer})"),
-            None => peer.to_string(),
-        };
-        let affected = match throttled.scope {
-            Scope::Password => "with that password",
-            Scope::User => "of that client as that user",
-            Scope::Client => "of that client",
-            Scope::Network => "from that address or IPv6 prefix",
-        };
-        web::LOGINS_THROTTLED.log(format!(
-            "Too many failed logins at the web server from {client}, now as user {user:?}. Logins {affected} are throttled \
-             with status 429; correct the client's password, or block its address."
-        ));
+        Ok(verdict.ok())
     }
 }

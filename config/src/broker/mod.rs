@@ -33,6 +33,7 @@ pub(crate) mod node;
 pub mod paging;
 pub(crate) mod passive_note;
 pub(crate) mod plugins;
+pub(crate) mod rate_limits;
 pub mod reload;
 pub mod resource_limits;
 pub mod security_settings;

@@ -3,6 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::broker::rate_limits;
+use crate::broker::resource_limits::ResourceLimits;
 use crate::error::Effective;
 use crate::settings::Settings;
 
@@ -42,7 +44,13 @@ impl Settings {
         let is_reloadable = |element: &str| {
             RELOADABLE.contains(&element) || (with_acceptors && element == "acceptors")
         };
-        waiting.retain(|element| !is_reloadable(element));
+        waiting.retain(|element| match element.as_str() {
+            "resource-limit-settings" => !self.session_limits().eq(anew.session_limits()),
+            "role-limit-settings" | "login-throttling-enabled" => false,
+            element => !is_reloadable(element),
+        });
+        let applies =
+            |value: &Effective| is_reloadable(element(value)) || rate_limits::includes(value);
         let mut settings = self.clone();
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);
@@ -52,22 +60,23 @@ impl Settings {
         settings.address_settings.clone_from(&anew.address_settings);
         settings.stamps.clone_from(&anew.stamps);
         settings.security.matches.clone_from(&anew.security.matches);
+        settings.rates.clone_from(&anew.rates);
         if with_acceptors {
             settings.acceptors.clone_from(&anew.acceptors);
         }
-        let stays = self
-            .effective()
-            .iter()
-            .filter(|it| !is_reloadable(element(it)));
-        let comes = anew
-            .effective()
-            .iter()
-            .filter(|it| is_reloadable(element(it)));
+        let stays = self.effective().iter().filter(|it| !applies(it));
+        let comes = anew.effective().iter().filter(|it| applies(it));
         let effective = stays.chain(comes).cloned().collect();
         Reload {
             settings: settings.with_effective(effective),
             waiting,
         }
+    }
+
+    /// The users' limits of sessions and queues, which need a restart.
+    fn session_limits(&self) -> impl Iterator<Item = (&String, &ResourceLimits)> {
+        let all = self.security.limits.iter();
+        all.filter(|(_, limits)| **limits != ResourceLimits::default())
     }
 }
 
@@ -122,6 +131,33 @@ mod tests {
         assert_eq!(reload.settings.address_settings, after.address_settings);
         assert_eq!(reload.settings.journal, before.journal);
         assert_eq!(reload.settings.reload(&after, true).waiting, reload.waiting);
+    }
+
+    #[test]
+    fn rates_apply_at_once_and_the_session_limits_beside_them_after_a_restart() {
+        let limited = |further: &str| {
+            settings(&format!(
+                "<login-throttling-enabled>false</login-throttling-enabled>\
+                 <resource-limit-settings><resource-limit-setting match=\"ann\">{further}\
+                 <max-messages-per-second>5</max-messages-per-second></resource-limit-setting></resource-limit-settings>\
+                 <role-limit-settings><role-limit-setting match=\"devices\">\
+                 <max-bytes-per-second>2K</max-bytes-per-second></role-limit-setting></role-limit-settings>"
+            ))
+        };
+        let reload = settings("").reload(&limited(""), true);
+        assert_eq!(reload.waiting, [""; 0]);
+        let rates = &reload.settings.rates;
+        assert!(rates.is_login_throttle_off);
+        assert_eq!(
+            rates
+                .rate_of("ann", &["devices".to_owned()].into())
+                .to_string(),
+            "max-messages-per-second 5, max-bytes-per-second 2048"
+        );
+        let reload = reload
+            .settings
+            .reload(&limited("<max-sessions>1</max-sessions>"), true);
+        assert_eq!(reload.waiting, ["resource-limit-settings"]);
     }
 
     #[test]

@@ -83,8 +83,9 @@ const RANGES: [(&str, i64, i64); 7] = [
 /// The prefix of a connector's parameters that become headers of an HTTP upgrade.
 const HTTP_HEADER: &str = "nettyHttpHeader.";
 
-/// Hind's own parameter. No file that Artemis starts on depends on a wrong value being ignored, so that is an error.
 const WHILE_PASSIVE: &str = "whilePassive";
+/// Hind's own parameters. No file that Artemis starts on depends on a wrong value being ignored, so that is an error.
+const OWN: [&str; 2] = [WHILE_PASSIVE, "connectionAttemptsPerMinute"];
 
 /// The two names of a connector's time limit. Only a broker connection applies it.
 pub(crate) const CONNECT_TIMEOUTS: [&str; 2] = ["connect-timeout-millis", "connectTimeoutMillis"];
@@ -189,7 +190,7 @@ impl Check<'_> {
 
     /// Reports a parameter that cannot apply: as an error if it is about security, or is Hind's own.
     fn reject(&mut self, fault: &ConfigError) {
-        match SECURITY.contains(&fault.element.as_str()) || fault.element == WHILE_PASSIVE {
+        match SECURITY.contains(&fault.element.as_str()) || OWN.contains(&fault.element.as_str()) {
             true => self.findings.error(fault.clone()),
             false => self.findings.tolerate(fault, IGNORED),
         }

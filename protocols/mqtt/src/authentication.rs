@@ -12,6 +12,8 @@ pub(crate) struct Authentication {
     pub method: Arc<dyn Method>,
     /// The exchange in progress; `None` between exchanges.
     pub exchange: Option<Box<dyn Exchange>>,
+    /// The user that the last finished exchange was for.
+    pub user: Option<String>,
 }
 
 impl Authentication {
@@ -21,6 +23,7 @@ impl Authentication {
         Some(Self {
             method: Arc::clone(method),
             exchange: Some(method.begin()),
+            user: None,
         })
     }
 
@@ -28,7 +31,7 @@ impl Authentication {
     pub fn step(&mut self, data: Option<&[u8]>) -> Option<Step> {
         let step = self.exchange.as_mut()?.step(data);
         if !matches!(step, Step::Continue(_)) {
-            self.exchange = None;
+            self.user = self.exchange.take().and_then(|it| it.user());
         }
         Some(step)
     }

@@ -10,6 +10,7 @@ use hind_model::id::{ConnectionId, Ticket};
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Download, Holdback, HoldsBack, Outbound, PeerViolation};
 use hind_model::security::login::{LoginExpiry, Proof};
+use hind_model::security::rates::PasswordGuard;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
@@ -49,6 +50,8 @@ pub struct Connection {
     /// Which broker of the node is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
     pub(crate) routing: Routing,
+    /// Throttles guesses by re-authentication.
+    pub(crate) password_guard: Option<Box<dyn PasswordGuard>>,
     pub(crate) login_expiry: Option<Box<LoginExpiry>>,
     /// The broker blocks producers.
     blocked: bool,
@@ -99,6 +102,7 @@ impl Connection {
             keep_alive: None,
             topology: None,
             routing: Routing::Off,
+            password_guard: None,
             login_expiry: None,
             blocked: false,
             stalled: false,
@@ -474,6 +478,10 @@ impl protocol::Connection for Connection {
         } else {
             self.login_expiry = expiry;
         }
+    }
+
+    fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
+        self.password_guard = Some(guard);
     }
 
     fn routable(&mut self) -> Option<&mut dyn Routable> {

@@ -12,7 +12,7 @@ use hind_model::event::Attached;
 use hind_model::id::{ConnectionId, Ticket};
 use hind_model::protocol::{Close, Login, Outbound};
 use hind_model::security::exchange::{End, Step};
-use hind_model::security::user::Identity;
+use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 use hind_model::uuid::Uuid;
 
@@ -144,6 +144,13 @@ impl Connection {
         match mem::replace(&mut self.state, State::Closed) {
             State::AwaitingAuth(mut request) => {
                 request.final_auth_data = final_auth_data;
+                if let Some(user) = request
+                    .authentication
+                    .as_mut()
+                    .and_then(|it| it.user.take())
+                {
+                    request.credentials.user = Some(user);
+                }
                 out.login = Some(Login {
                     credentials: mem::take(&mut request.credentials),
                     exchanged: Some(end),
@@ -224,7 +231,13 @@ impl Connection {
                 Reason::ReAuthenticate
             }
         };
-        let (reason, data) = match step(authentication, auth, expected)? {
+        let mut step = step(authentication, auth, expected)?;
+        if let (Some(user), Some(guard)) = (authentication.user.take(), &self.password_guard) {
+            let (user, password) = (Some(user), None);
+            let is_proven = matches!(step, Some(Step::Accept { .. }));
+            step = step.filter(|_| guard.admits(&Credentials { user, password }, is_proven));
+        }
+        let (reason, data) = match step {
             Some(Step::Continue(data)) => (Reason::ContinueAuthentication, Some(data)),
             Some(Step::Accept { data, .. }) => (Reason::Success, data),
             Some(Step::Refuse) | None => {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The metrics that do not need the node: those of the [`Status`] and the host's [`Measurements`].
 
+use hind_model::security::rates::Throttling;
+
 use super::text::Text;
 use crate::health::Probe;
 use crate::status::{AcceptorState, Condition, Monitor, Pair, Process, Replica, Role, Status};
@@ -10,6 +12,7 @@ pub(super) fn write(text: &mut Text, status: &Status, monitor: &dyn Monitor) {
     identity(text, status);
     health(text, status, monitor);
     resources(text, status);
+    throttling(text, &monitor.throttling());
     if let Some(pair) = &status.pair {
         replication(text, pair);
     }
@@ -145,6 +148,36 @@ fn resources(text: &mut Text, status: &Status) {
         "Used share of that disk, from 0 to 1",
         Some(used),
     );
+}
+
+fn throttling(text: &mut Text, throttling: &Throttling) {
+    let counters = [
+        (
+            "artemis_rate_delayed_messages_total",
+            "Messages that have waited for the rate limit of their user",
+            throttling.delayed_messages,
+        ),
+        (
+            "artemis_throttled_logins_total",
+            "Logins that were delayed or refused after wrong passwords",
+            throttling.logins.count,
+        ),
+        (
+            "artemis_refused_connection_attempts_total",
+            "Connections beyond connectionAttemptsPerMinute",
+            throttling.connections.count,
+        ),
+    ];
+    for (name, help, count) in counters {
+        text.single(name, help, Some(count));
+    }
+    if !throttling.users.is_empty() {
+        text.by_label(
+            ("artemis_user_delayed_messages_total", "user"),
+            "Messages that have waited, for each user that was slowed in the last 5 minutes",
+            (throttling.users.iter()).map(|it| (&*it.user, it.delayed_messages)),
+        );
+    }
 }
 
 fn replication(text: &mut Text, pair: &Pair) {

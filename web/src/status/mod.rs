@@ -7,6 +7,7 @@ mod measurements;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::security::rates::Throttling;
 use hind_model::topology::Member;
 
 pub use fault::{Condition, Fault, Severity};
@@ -26,6 +27,12 @@ pub trait Monitor: Send + Sync {
     #[doc(hidden)]
     fn lacks_cluster_credentials(&self) -> bool {
         false
+    }
+
+    /// Whom the rate limits have affected.
+    #[doc(hidden)]
+    fn throttling(&self) -> Throttling {
+        Throttling::default()
     }
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An acceptor: accepts clients, detects their protocol, and starts their connections.
 
+mod attempts;
 #[doc(hidden)]
 pub mod binding;
 mod close_order;
@@ -88,6 +89,7 @@ struct Acceptor {
     /// The tokens that new connections watch.
     closing: Mutex<Closing>,
     relays: relay::Relays,
+    attempts: Option<attempts::Attempts>,
 }
 
 impl Acceptor {
@@ -224,6 +226,9 @@ impl Acceptor {
                 .await?
                 .ok()?;
         }
+        if self.refuses_attempt(origin) {
+            return None;
+        }
         Some((
             self.begin(socket, origin, handshakes, admission).await?,
             origin.peer,
@@ -349,7 +354,12 @@ impl Acceptor {
             node_id: self.context.node_id.get().cloned().unwrap_or_default(),
             methods,
         };
-        Some((id, machine(&opening)))
+        let mut machine = machine(&opening);
+        let may_reauthenticate = protocol == Protocol::Mqtt && !opening.methods.is_empty();
+        if may_reauthenticate || matches!(protocol, Protocol::Core | Protocol::HornetQ) {
+            machine.guard_passwords(self.context.throttle.guard(peer.ip()));
+        }
+        Some((id, machine))
     }
 
     fn connection(

@@ -329,6 +329,7 @@ impl Acceptor {
             gssapi: options
                 .kerberos_scope()
                 .and_then(|it| context.login.gssapi(it)),
+            attempts: super::attempts::Attempts::of(&options),
             options,
             context: Arc::clone(context),
             connections: connections.clone(),

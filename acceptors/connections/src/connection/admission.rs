@@ -29,7 +29,6 @@ impl Connection {
         if self.admission == Admission::AwaitingCredentials {
             self.admission = Admission::AwaitingVerdict;
         }
-        let mailbox = Arc::clone(&self.registration.mailbox);
         let (turn, id) = (
             Arc::clone(&self.registration.context.turn),
             self.registration.id,
@@ -40,10 +39,8 @@ impl Connection {
             drop(account);
             turn.submit(Input::Rejected(id, user));
         };
-        let certificate = self.entrance.certificate.clone();
-        let (proof, admitted) = (self.machine.login_proof(), self.await_expiry());
-        let desk = &self.entrance.desk;
-        desk.check_expiring(login, proof, certificate, mailbox, rejected, admitted);
+        let admitted = self.await_expiry();
+        self.check_throttled(login, rejected, admitted);
     }
 
     /// Looks for the result of the login among the events that the machine is about to get.

@@ -6,13 +6,17 @@ use std::sync::{Arc, OnceLock};
 
 use hind_logging::quota::Quota;
 use hind_model::id::ConnectionId;
+use hind_model::security::rates::{RateSettings, Throttled, Throttling};
 use hind_system::clock::Clock;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::connection::reattach::Names;
 use crate::connection::routing::Routing;
 use crate::login::LoginChecker;
+use crate::login_throttle::SharedThrottle;
 use crate::peer::Peers;
+use crate::rate_limits::RateLimits;
 use crate::runtime::backlog::Backlog;
 use crate::runtime::turn::Turn;
 use crate::socket::login_budget::LoginBudget;
@@ -45,6 +49,15 @@ pub struct SharedContext {
     /// The memory of connections that have not logged in.
     #[doc(hidden)]
     pub login_budget: Arc<LoginBudget>,
+    /// How fast users may send.
+    #[doc(hidden)]
+    pub rates: RateLimits,
+    /// Throttles logins after wrong passwords.
+    #[doc(hidden)]
+    pub throttle: Arc<SharedThrottle>,
+    /// The connections that were refused for `connectionAttemptsPerMinute`.
+    #[doc(hidden)]
+    pub refused_connections: Mutex<Throttled>,
     /// The rate limit for log lines that clients can cause.
     pub quota: Quota,
     /// The node id. It is set before any acceptor opens.
@@ -56,6 +69,25 @@ pub struct SharedContext {
 }
 
 impl SharedContext {
+    /// Applies the rate limits of the configuration.
+    #[doc(hidden)]
+    pub fn configure_rates(&self, settings: &RateSettings) {
+        self.rates.configure(settings);
+        self.throttle.set_off(settings.is_login_throttle_off);
+    }
+
+    /// Whom the rate limits have affected.
+    #[doc(hidden)]
+    pub fn throttling(&self) -> Throttling {
+        let (users, delayed_messages) = self.rates.report(self.clock.now());
+        Throttling {
+            users,
+            delayed_messages,
+            logins: self.throttle.report(),
+            connections: self.refused_connections.lock().clone(),
+        }
+    }
+
     /// A new, unique connection id.
     pub fn connection_id(&self) -> ConnectionId {
         ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))

@@ -43,6 +43,14 @@ impl Drain {
         self.broken.as_ref().map(|broken| broken.1)
     }
 
+    /// Starts the time for the rest of the input anew. Returns whether the socket has broken.
+    pub fn postpone(&mut self, now: Now) -> bool {
+        let until = self.broken.as_mut().map(|broken| &mut broken.1);
+        until
+            .map(|until| *until = now.monotonic.after(DRAIN))
+            .is_some()
+    }
+
     /// Ends the connection if its socket has broken and the rest of its input cannot be read in time.
     pub fn check(&mut self, now: Now) -> Result<(), End> {
         let is_blocked = self.is_blocked;

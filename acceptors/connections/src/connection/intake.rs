@@ -79,6 +79,7 @@ impl Connection {
         self.is_dialled
             || !self.outbox.is_full()
                 && !self.permits.exhausted()
+                && !self.registration.pacer.is_full()
                 && context
                     .backlog
                     .poll_open(cx, &mut self.backlog_asked)

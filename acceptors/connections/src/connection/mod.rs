@@ -13,12 +13,16 @@ mod dialled;
 mod drain;
 mod expiry;
 mod intake;
+mod pacer;
+mod pacing;
 pub mod permits;
 mod protocols;
 mod read_order;
 pub mod reattach;
 #[doc(hidden)]
 pub mod routing;
+mod senders;
+mod throttled_login;
 pub mod websocket;
 pub mod wire;
 
@@ -26,6 +30,7 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::panic::{self, AssertUnwindSafe};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -34,7 +39,6 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::management::facts::ConnectionFacts;
-use hind_ha::input::Input;
 use hind_model::command::{Command, SessionCommand};
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
@@ -54,6 +58,7 @@ pub use context::SharedContext;
 use drain::Drain;
 use expiry::PendingExpiry;
 pub(crate) use intake::close_gracefully;
+use pacer::Pacer;
 use permits::Permits;
 pub use protocols::Protocol;
 use read_order::ReadOrder;
@@ -94,8 +99,8 @@ pub enum End {
 /// A client's transport and protocol machine, registered with the node.
 ///
 /// *Invariants*: the node is notified exactly once of the connection's beginning and once of its end; commands reach it in
-/// the machine's order; above the outbox's high-water mark neither events are taken nor bytes read; with [`Permits::MAX`]
-/// replies outstanding, many commands deferred or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
+/// the machine's order, except as `pacer.rs` allows; above the outbox's high-water mark neither events are taken nor bytes read; with [`Permits::MAX`]
+/// replies outstanding, many commands deferred or held, or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
 /// within the bounds of `drain.rs`. `dialled.rs` has the exceptions for an outgoing connection.
 #[derive(Debug)]
 pub struct Connection {
@@ -103,6 +108,8 @@ pub struct Connection {
     machine: Box<dyn protocol::Connection>,
     registration: Registration,
     entrance: Entrance,
+    /// The client's address; behind a proxy, that of the PROXY header.
+    source: Option<IpAddr>,
     admission: Admission,
     pending_expiry: Option<PendingExpiry>,
     /// The protocol sets no time limit for the first login.
@@ -121,6 +128,8 @@ pub struct Connection {
     coalescing: Coalescing,
     /// The next check for a socket error while the connection is not being read.
     probe: Option<Instant>,
+    /// When the machine was last told that the pacer keeps its socket from being read.
+    kept_alive: Instant,
     drain: Drain,
     /// Set once the machine has a name under which clients can reattach.
     reattachable: Option<Box<Reattachable>>,
@@ -148,16 +157,19 @@ pub struct Entrance {
     pub handshake: Option<Handshake>,
 }
 
-/// A connection's registration with the node. Dropping it reports the disconnect.
+/// A connection's registration with the node. Dropping it submits the held commands, and reports the disconnect.
 #[derive(Debug)]
 struct Registration {
     id: ConnectionId,
     mailbox: Arc<Mailbox>,
     context: Arc<SharedContext>,
+    pacer: Pacer,
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
+        let held = self.pacer.flush();
+        self.submit(held);
         self.context.turn.leave(self.id);
     }
 }
@@ -177,6 +189,7 @@ impl Connection {
         let protocol = Protocol::ALL
             .into_iter()
             .find(|it| it.word() == facts.protocol);
+        let source = facts.remote.map(|remote| remote.ip());
         context.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {
             wire,
@@ -185,8 +198,10 @@ impl Connection {
                 id,
                 mailbox,
                 context,
+                pacer: Pacer::default(),
             },
             entrance,
+            source,
             admission: Admission::AwaitingCredentials,
             pending_expiry: None,
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
@@ -201,6 +216,7 @@ impl Connection {
             read_order: ReadOrder::new(id),
             coalescing: Coalescing::default(),
             probe: None,
+            kept_alive: Instant::default(),
             drain: Drain::default(),
             reattachable: None,
             wanted: None,
@@ -219,6 +235,9 @@ impl Connection {
         }
         let is_there = !matches!(self.wire, Wire::Lost);
         let may_write = is_there && !matches!(end, End::Gone(Some(_)));
+        if self.registration.pacer.is_holding() {
+            return Box::pin(self.close_and_release(may_write, end)).await;
+        }
         self.close(may_write, end).await
     }
 
@@ -307,7 +326,8 @@ impl Connection {
         let is_settled =
             self.read_order.is_armed() && self.reattachable.is_none() && self.wanted.is_none();
         let has_drained = was_full && !self.outbox.is_full();
-        Ok(arrived || expired || has_drained || (handled || read) && !is_settled)
+        let needs_alarm = self.registration.pacer.needs_alarm;
+        Ok(arrived || expired || needs_alarm || has_drained || (handled || read) && !is_settled)
     }
 
     /// Hands the node's events to the machine while the outbox has room.
@@ -324,6 +344,9 @@ impl Connection {
         self.detect_login_result();
         if self.pending_expiry.is_some() {
             self.pass_expiry_on();
+        }
+        if self.registration.pacer.is_holding() {
+            self.registration.pacer.notice(&self.events, now.monotonic);
         }
         let mut events = std::mem::take(&mut self.events);
         while !self.outbox.is_full() && !events.is_empty() {
@@ -366,6 +389,8 @@ impl Connection {
         let others = handshake.into_iter().chain(self.probe);
         let others = others.chain(self.drain.deadline());
         let others = others.chain(self.coalescing.deadline());
+        let others = others.chain(self.registration.pacer.deadline());
+        self.registration.pacer.needs_alarm = false;
         let deadline = self.machine.deadline().into_iter().chain(others).min();
         if self
             .alarm
@@ -378,6 +403,9 @@ impl Connection {
             monotonic: self.registration.context.clock.monotonic(),
             ..now
         };
+        if self.registration.pacer.is_holding() {
+            self.expire_held(now)?;
+        }
         self.drain.check(now)?;
         self.wire
             .set_low_water(self.coalescing.expire(now.monotonic));
@@ -416,6 +444,7 @@ impl Connection {
             self.apply_reattachments(&mut out.succession);
         }
         if let Some(login) = out.login.take() {
+            self.registration.pacer.expect_session();
             self.check_login(login);
         }
         let close = out.close.take();
@@ -441,14 +470,6 @@ impl Connection {
         }
         // The worker's list keeps its memory; this one is as long as it has to be.
         self.commands.append(commands);
-    }
-
-    fn submit(&mut self) {
-        if !self.commands.is_empty() {
-            let commands = std::mem::take(&mut self.commands);
-            let input = Input::Client(self.registration.id, commands);
-            self.registration.context.turn.submit(input);
-        }
     }
 }
 

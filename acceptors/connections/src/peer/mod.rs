@@ -30,6 +30,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::connector::dialer::Dialer;
+use crate::login_throttle::SharedThrottle;
 use crate::peer::options::{Dials, PeerOptions};
 use crate::runtime::peer_queue::{Check, PeerQueue};
 use crate::runtime::turn::Turn;
@@ -66,6 +67,9 @@ pub struct Peers {
     turn: OnceLock<Weak<Turn>>,
     /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
+    /// Throttles guesses of the cluster password.
+    #[doc(hidden)]
+    pub throttle: Arc<SharedThrottle>,
 }
 
 impl Peers {
@@ -251,8 +255,14 @@ impl Peers {
         if remote.is_ok_and(|remote| self.links.claim_own(remote)) {
             return;
         }
-        let welcome = options.greeting == greeting;
-        if !welcome && self.quota.admits("", "cluster", 1).is_some() {
+        let (sent, is_right) = (
+            (&*greeting.user, &*greeting.password),
+            options.greeting == greeting,
+        );
+        let welcome = self
+            .throttle
+            .admits_broker(socket.peer_ip(), sent, is_right);
+        if !is_right && self.quota.admits("", "cluster", 1).is_some() {
             peers::PEER_CREDENTIALS_WRONG.log(format!(
                 "Refused a replication connection from {} as user {:?}: wrong cluster credentials. Set the same \
                  cluster-user and cluster-password on both brokers.",

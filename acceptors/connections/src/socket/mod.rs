@@ -89,6 +89,12 @@ impl Socket {
         address.map_or_else(|_| "an unknown address".to_owned(), |it| it.to_string())
     }
 
+    /// The address of the other end, if the system still knows it.
+    #[doc(hidden)]
+    pub fn peer_ip(&self) -> Option<std::net::IpAddr> {
+        self.tcp().peer_addr().ok().map(|peer| peer.ip())
+    }
+
     /// The certificate that the peer has presented, if any.
     pub fn certificate(&self) -> Option<Certificate> {
         Certificate::read(self.chain()?.first()?)

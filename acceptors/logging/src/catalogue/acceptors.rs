@@ -56,6 +56,10 @@ subject! {
         meaning: "The host name of a peer or arbiter does not resolve, or resolves slowly. Its last known addresses are \
             used, if there are any.",
         action: "Check the name and the name servers.";
+    ATTEMPTS_EXCEEDED = HIND2010, Warn,
+        meaning: "An address has connected more often than the acceptor's `connectionAttemptsPerMinute` allows, and was \
+            disconnected.",
+        action: "Let the client keep its connection or retry less often, or raise the limit.";
     IPV6_PORT_IN_USE = HIND2020, Warn,
         meaning: "Another program listens on the same port for IPv6, so a listener on `0.0.0.0` takes only IPv4 clients.",
         action: "Stop that program and restart the broker, or choose another port.";

@@ -64,6 +64,8 @@ subject! {
     MEMORY_UNKNOWN = HIND3103, Warn,
         meaning: "The available memory cannot be determined, so messages in memory have no global limit.",
         action: "Set `global-max-size`.";
+    USER_SLOWED = HIND3105, Info,
+        meaning: "A user has reached `max-messages-per-second` or `max-bytes-per-second`, and its producers are slowed.";
     DISK_SCAN_FAILED = HIND3104, Warn,
         meaning: "Free disk space cannot be measured. The disk limits act on the last measurement.",
         action: "Check that the data directories exist and are mounted.";

@@ -12,6 +12,9 @@ subject! {
         meaning: "The revocation status of a peer's certificate cannot be determined. The peer is accepted, because \
             `crcOptions` has `SOFT_FAIL`.",
         action: "Check the OCSP responder that the line names, or set `ocspResponderURL` or `crlPath`.";
+    LOGINS_THROTTLED_AT_ACCEPTOR = HIND2130, Warn,
+        meaning: "A client has sent too many wrong passwords. Its further logins are delayed, or refused without a check.",
+        action: "Correct the password of the client that the line names, or block its address if it is guessing.";
     CONNECTOR_HANDSHAKE_FAILED = HIND2101, Warn,
         meaning: "The TLS handshake with another broker or a witness failed, so it is unreachable.",
         action: "Check the certificates and trust stores of both sides.";

@@ -11,6 +11,7 @@ use hind_instance::configuration::{self, Remark};
 use hind_instance::user_files::UserFilesOnDisk;
 use hind_instance::variables;
 use hind_model::json::Json;
+use hind_model::security::rates::RateSettings;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -61,6 +62,10 @@ impl InstanceFiles for ManagedFiles {
 
     fn connection_routers(&self) -> Option<Vec<ConnectionRouter>> {
         Some(self.broker.live.connection_routers())
+    }
+
+    fn rate_limits(&self) -> Option<RateSettings> {
+        Some(self.broker.live.rate_limits())
     }
 }
 

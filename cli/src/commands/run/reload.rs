@@ -17,6 +17,7 @@ use hind_config::{Loaded, Settings};
 use hind_instance::broker_properties;
 use hind_instance::configuration::{self, Files, Remark};
 use hind_model::json::Json;
+use hind_model::security::rates::RateSettings;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -42,6 +43,10 @@ impl LiveConfiguration {
 
     pub fn connection_routers(&self) -> Vec<ConnectionRouter> {
         locked(&self.settings).connection_routers.clone()
+    }
+
+    pub fn rate_limits(&self) -> RateSettings {
+        locked(&self.settings).rates.clone()
     }
 
     pub fn acceptors(&self) -> Vec<AcceptorOptions> {

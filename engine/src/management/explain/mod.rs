@@ -179,6 +179,7 @@ impl<'a> Scene<'a> {
                 self.check_address(address, &mut report);
             }
             permissions::check_missing(self, asked, user, &mut report);
+            throttling::check_address(self, address, &mut report);
         }
         producers::check_replica(self.management.backup, &mut report);
         report

@@ -166,7 +166,15 @@ fn advance(
             login(credentials, Some(End::Proven(identity)), proof, data)
         }
         // The login modules report the failure, because they delay repeated guesses.
-        Step::Refuse => login(Credentials::default(), Some(End::Refuted), proof, None),
+        Step::Refuse => {
+            let (user, password) = (exchange.user(), None);
+            login(
+                Credentials { user, password },
+                Some(End::Refuted),
+                proof,
+                None,
+            )
+        }
     }
 }
 

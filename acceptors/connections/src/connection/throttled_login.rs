@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies the [`SharedThrottle`] to a connection's login.
+//!
+//! A login beyond a limit waits instead of being refused, so that a client with the right password needs no retry.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::protocol::Login;
+use hind_model::security::exchange::End;
+use hind_model::security::login::Proof;
+use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::Connection;
+use crate::login::Denial;
+use crate::login_throttle::{Attempt, Scope, SharedThrottle, is_token};
+use crate::login_verdict::Expiry;
+use crate::runtime::mailbox::Mailbox;
+
+/// The longest wait for a limit.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+/// The longest wait for a permit, so that checks which hang at a provider hold up no others of their network.
+const PERMIT_WAIT_MAX: Duration = Duration::from_millis(250);
+
+/// A login that could be a guess, until its verdict.
+struct Guess {
+    throttle: Arc<SharedThrottle>,
+    peer: IpAddr,
+    user: String,
+    password: String,
+    realm: u64,
+}
+
+/// A guess that is being checked, with one of its network's permits unless that took too long.
+type Checking = (Guess, Option<OwnedSemaphorePermit>);
+
+fn record(checking: Option<Checking>, is_right: bool) {
+    if let Some((guess, _permit)) = checking {
+        guess.throttle.record(&guess.attempt(), is_right);
+    }
+}
+
+impl Guess {
+    fn attempt(&self) -> Attempt<'_> {
+        Attempt {
+            peer: self.peer,
+            forwarded: None,
+            user: &self.user,
+            password: &self.password,
+            realm: self.realm,
+            is_of_broker: false,
+        }
+    }
+
+    /// Waits until the password may be checked. `None`: it is refused.
+    async fn await_turn(self, checks: Arc<Semaphore>) -> Option<Checking> {
+        let mut has_waited = false;
+        loop {
+            let permit = tokio::time::timeout(PERMIT_WAIT_MAX, Arc::clone(&checks).acquire_owned());
+            let permit = permit.await.ok().and_then(Result::ok);
+            let Err(throttled) = self.throttle.check(&self.attempt()) else {
+                return Some((self, permit));
+            };
+            drop(permit);
+            if std::mem::replace(&mut has_waited, true) {
+                return None;
+            }
+            self.throttle.note(&self.attempt(), throttled);
+            // A password that is known to be wrong gains nothing by waiting.
+            if throttled.scope == Scope::Password || throttled.retry_after > WAIT_MAX {
+                return None;
+            }
+            tokio::time::sleep(throttled.retry_after).await;
+        }
+    }
+}
+
+impl Connection {
+    /// As [`LoginChecker::check_expiring`](crate::login::LoginChecker::check_expiring), when the throttle allows it.
+    pub(super) fn check_throttled(
+        &mut self,
+        login: Login,
+        rejected: impl FnOnce(Option<String>) + Send + 'static,
+        admitted: impl FnOnce(&Mailbox, Option<Expiry>) + Send + 'static,
+    ) {
+        let (checker, certificate) = (
+            Arc::clone(&self.entrance.desk),
+            self.entrance.certificate.clone(),
+        );
+        let proof = self.machine.login_proof();
+        let check = move |login, mailbox, checking: Option<Checking>| {
+            // The first verdict takes the guess, which frees its permit before a refusal is delayed.
+            let succeeding = Arc::new(Mutex::new(checking));
+            let failing = Arc::clone(&succeeding);
+            let rejected = move |user, denial| {
+                record(
+                    failing.lock().take().filter(|_| denial == Denial::Wrong),
+                    false,
+                );
+                rejected(user);
+            };
+            let admitted = move |mailbox: &Mailbox, expiry| {
+                record(succeeding.lock().take(), true);
+                admitted(mailbox, expiry);
+            };
+            checker.check_expiring(login, proof, certificate, mailbox, rejected, admitted);
+        };
+        let mailbox = Arc::clone(&self.registration.mailbox);
+        let Some(guess) = self.guess_of(&login).filter(|_| proof != Proof::Kerberos) else {
+            return check(login, mailbox, None);
+        };
+        let checks = guess.throttle.checks_of(guess.peer);
+        if let Ok(permit) = Arc::clone(&checks).try_acquire_owned()
+            && guess.throttle.check(&guess.attempt()).is_ok()
+        {
+            return check(login, mailbox, Some((guess, Some(permit))));
+        }
+        if let Some(handshake) = self.entrance.handshake.as_mut() {
+            handshake.until = handshake.until.after(WAIT_MAX);
+        }
+        let connection = Arc::downgrade(&mailbox);
+        tokio::spawn(async move {
+            let (checking, mut login) = (guess.await_turn(checks).await, login);
+            if checking.is_none() {
+                login.exchanged = Some(End::Refuted);
+            }
+            if let Some(mailbox) = connection.upgrade() {
+                check(login, mailbox, checking);
+            }
+        });
+    }
+
+    /// `None` if the login has nothing that could be guessed, or the throttle is off.
+    fn guess_of(&self, login: &Login) -> Option<Guess> {
+        let (throttle, credentials) = (&self.registration.context.throttle, &login.credentials);
+        let peer = self.source.filter(|_| !throttle.is_off())?;
+        let (user, password, realm) = match &login.exchanged {
+            Some(End::ByCertificate) => return None,
+            Some(End::Proven(identity)) => {
+                (identity.user.to_string(), throttle.unknown_password(), 0)
+            }
+            Some(End::Refuted) => (credentials.user.clone()?, throttle.unknown_password(), 0),
+            None => {
+                let user = credentials.user.clone().unwrap_or_default();
+                let password = credentials
+                    .password
+                    .as_ref()
+                    .filter(|it| !is_token(&user, it))?;
+                (user, password.clone(), self.entrance.desk.realm())
+            }
+        };
+        Some(Guess {
+            throttle: Arc::clone(throttle),
+            peer,
+            user,
+            password,
+            realm,
+        })
+    }
+}
