@@ -8,7 +8,9 @@ use crate::file_error::FileError;
 use crate::security::login_config::{ControlFlag, LoginModule, Realm, RealmEntry};
 use crate::security::login_grammar::WrittenModule;
 use crate::security::login_modules::{self, Options, PACKAGE, Unusable};
-use crate::security::provider_logins::{HTTP_MODULE, HttpLogin, KubernetesLogin, OidcLogin};
+use crate::security::provider_logins::{
+    HTTP_MODULE, HttpLogin, KubernetesLogin, OidcLogin, Provider,
+};
 
 /// Any login module, with its options.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -68,11 +70,7 @@ impl Chain {
 
     /// Whether a module connects to a server over TLS with the default trust store.
     pub fn uses_default_trust(&self) -> bool {
-        let mut providers = self.links.iter().filter_map(|link| match &link.module {
-            Module::Oidc(oidc) => Some(&oidc.provider),
-            Module::Http(http) => Some(&http.provider),
-            _ => None,
-        });
+        let mut providers = self.links.iter().filter_map(|it| it.module.provider());
         self.uses_ldaps() || providers.any(|it| it.uses_tls() && it.ca_certificate.is_none())
     }
 }
@@ -99,6 +97,15 @@ impl From<Realm> for Chain {
 impl Module {
     pub fn is_guest(&self) -> bool {
         matches!(self, Self::Basic(LoginModule::Guest(_)))
+    }
+
+    /// The provider that `login.config` names.
+    pub fn provider(&self) -> Option<&Provider> {
+        match self {
+            Self::Oidc(oidc) => Some(&oidc.provider),
+            Self::Http(http) => Some(&http.provider),
+            _ => None,
+        }
     }
 
     /// Reads one module and its options. What is ignored of them is appended to `warnings`.

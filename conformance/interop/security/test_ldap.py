@@ -107,7 +107,7 @@ def test_the_trust_store_of_the_jvm_replaces_that_of_the_system(start_asking, tm
 
     monkeypatch.setenv("JAVA_ARGS_APPEND", properties + "wrong")
     checked = check_config(broker)
-    assert checked.returncode == 1 and f"cannot open the trust store for LDAP connections: {store}" in checked.stderr
+    assert checked.returncode == 1 and f"cannot open the trust store for LDAP and login providers: {store}" in checked.stderr
 
 
 @pytest.mark.parametrize("slapd_settings", ["TLSVerifyClient demand\nTLSCACertificateFile {folder}/broker.pem"], ids=["demanding"])

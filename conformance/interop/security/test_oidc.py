@@ -2,9 +2,11 @@
 """OIDCLoginModule against a real provider: valid and bad tokens, key rotation and outages."""
 
 import base64
+import contextlib
 import hashlib
 import json
 import ssl
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -165,6 +167,15 @@ def test_the_login_cache_does_not_outlive_the_token(broker, provider):
 def test_a_provider_with_an_untrusted_certificate_gives_no_keys(broker, provider):
     assert not admits(broker.door("distrustful"), "any", provider.token())
     assert any("HIND2121" in it and "certificate" in it for it in broker.log_text().splitlines())
+
+
+def test_check_config_reports_missing_files(program):
+    oidc = module("OIDCLoginModule", "sufficient", provider="https://localhost", audience="hind", caCertificate="no.pem")
+    unstarted = WithLogins(program, oidc + module("KubernetesLoginModule", "sufficient", **{"org.apache.activemq.jaas.kubernetes.role": "no.roles"}))
+    with contextlib.ExitStack() as stack:
+        stack.push(unstarted).create()
+        checked = subprocess.run([program, "check", "config", unstarted.instance], capture_output=True, text=True, check=False)
+    assert checked.returncode == 1 and "no.pem" in checked.stderr and "no.roles" in checked.stdout + checked.stderr
 
 
 @pytest.mark.needs("mvn", "java")

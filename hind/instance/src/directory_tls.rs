@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! TLS to LDAP directories. Artemis uses the JVM's default context for it, which `-Djavax.net.ssl.*` configures.
+//! TLS to LDAP directories and login providers. Artemis uses the JVM's default context for it, which `-Djavax.net.ssl.*` configures.
 
 use crate::configuration::Remark;
 use crate::instance::Instance;
@@ -20,7 +20,7 @@ pub fn open(instance: &Instance, remarks: &mut Vec<Remark>) -> Result<Option<Cli
     let mut client = None;
     if options.trust.path.is_some() {
         let opened = Client::open(&options, &instance.etc).map_err(|error| {
-            let text = format!("cannot open the trust store for LDAP connections: {error}");
+            let text = format!("cannot open the trust store for LDAP and login providers: {error}");
             remark(TRUST_STORE, text)
         });
         client = Some(opened?);
@@ -30,7 +30,9 @@ pub fn open(instance: &Instance, remarks: &mut Vec<Remark>) -> Result<Option<Cli
         match Client::open(&options, &instance.etc) {
             Ok(with_keys) => client = Some(with_keys),
             Err(error) => {
-                let text = format!("LDAP connections present no client certificate: {error}");
+                let text = format!(
+                    "connections to LDAP and login providers present no client certificate: {error}"
+                );
                 remarks.push(remark(KEY_STORE, text));
             }
         }

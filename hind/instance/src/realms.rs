@@ -10,7 +10,7 @@ use hind_config::file_error::FileError;
 use hind_config::properties_file::PropertiesFile;
 use hind_config::security::bootstrap::Security;
 use hind_config::security::kerberos::KerberosService;
-use hind_config::security::login_chain::Chain;
+use hind_config::security::login_chain::{Chain, Module};
 use hind_config::security::login_config::{
     ControlFlag, LoginConfig, LoginModule, PropertiesLogin, Realm, RealmEntry,
 };
@@ -170,10 +170,7 @@ fn user_table(
     let mut text = |path: &Path| match fs::read(path) {
         Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            notes.push(Remark {
-                text: "the file is missing and counts as empty; create it, or correct its name in login.config".to_owned(),
-                ..Remark::unreadable(path, &error)
-            });
+            notes.push(missing(path, &error));
             Ok(String::new())
         }
         Err(error) => Err(vec![Remark::unreadable(path, &error)]),
@@ -196,6 +193,52 @@ fn user_table(
     Ok(UserTable::new(&files))
 }
 
+fn missing(path: &Path, error: &io::Error) -> Remark {
+    Remark {
+        text: "the file is missing and counts as empty; create it, or correct its name in login.config".to_owned(),
+        ..Remark::unreadable(path, error)
+    }
+}
+
+/// Returns the problems of the certificates and roles files that the modules with a provider name.
+fn check_provider_files(
+    instance: &Instance,
+    chain: &Chain,
+    notes: &mut Vec<Remark>,
+) -> Vec<Remark> {
+    let (folder, mut problems) = (instance.login_folder(), Vec::new());
+    for module in chain.links().iter().map(|link| &link.module) {
+        if let Some(file) = module.provider().and_then(|it| it.ca_certificate.as_ref()) {
+            let path = folder.join(file);
+            problems.extend(
+                fs::read(&path)
+                    .err()
+                    .map(|error| Remark::unreadable(&path, &error)),
+            );
+        }
+        if let Module::Kubernetes(module) = module
+            && let Some(file) = &module.roles_file
+        {
+            let path = folder
+                .join(module.base_dir.as_deref().unwrap_or_default())
+                .join(file);
+            match fs::read(&path)
+                .map(|bytes| PropertiesFile::parse(&PropertiesFile::decode(&bytes)))
+            {
+                Ok(parsed) => problems.extend(Remark::of_file_all(
+                    &path,
+                    &parsed.err().unwrap_or_default(),
+                )),
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    notes.push(missing(&path, &error))
+                }
+                Err(error) => problems.push(Remark::unreadable(&path, &error)),
+            }
+        }
+    }
+    problems
+}
+
 /// The users file and the roles file of a login module.
 pub fn user_files(instance: &Instance, module: &PropertiesLogin) -> (PathBuf, PathBuf) {
     let base = match &module.base_dir {
@@ -208,10 +251,10 @@ pub fn user_files(instance: &Instance, module: &PropertiesLogin) -> (PathBuf, Pa
 /// Reads the users and roles files of a realm, and notes the passwords that cannot work.
 fn check_users(
     instance: &Instance,
-    realm: &Realm,
+    realm: &Chain,
     notes: &mut Vec<Remark>,
 ) -> Result<(), Vec<Remark>> {
-    let mut problems = Vec::new();
+    let mut problems = check_provider_files(instance, realm, notes);
     for module in realm.files().chain(realm.scram_logins()) {
         match user_table(instance, module, notes) {
             Ok(table) if realm.properties_logins().any(|it| it == module) => {
