@@ -107,13 +107,7 @@ impl Broker {
         let signals = signals.map_err(failing("the signal handlers cannot be installed"))?;
         let disks = Arc::new(Disks::new(&options, parking));
         let deferred = Arc::new(DeferredEffects::default());
-        let context = Arc::new(context(
-            &options,
-            settings,
-            node,
-            disks.port(&options),
-            &deferred,
-        ));
+        let context = context(&options, settings, node, disks.port(&options), &deferred);
         let turn = Arc::clone(&context.turn);
         let lock_monitor = settings.map(|it| it.lock_monitor).unwrap_or_default();
         let store = store_lock(&options, lock_monitor)?;
@@ -217,7 +211,7 @@ fn context(
     node: Box<dyn NodeInterface>,
     disk: DiskPort,
     deferred: &Arc<DeferredEffects>,
-) -> SharedContext {
+) -> Arc<SharedContext> {
     let clock = Clock::start();
     let backlog = Arc::new(Backlog::new(options.backlog_limit));
     let mut peers = Peers::new(options.peers.clone(), options.dialer.clone());
@@ -256,7 +250,7 @@ fn context(
     if let Some(settings) = settings {
         context.configure_rates(&settings.rates);
     }
-    context
+    Arc::new(context)
 }
 
 /// The first line of a broker (AMQ221000).

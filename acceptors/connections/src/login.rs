@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::Semaphore;
 
-use crate::login_verdict::{Accepted, Expiry, Reply, Resume, Verdict};
+use crate::login_verdict::{Accepted, Denial, Expiry, Reply, Resume, Verdict};
 use crate::runtime::mailbox::Mailbox;
 use crate::session_permits::SessionPermits;
 use crate::token;
@@ -135,14 +135,10 @@ pub struct UserFile {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Rejected;
 
-/// Why a login was rejected.
-#[doc(hidden)]
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Denial {
-    /// The credentials are wrong.
-    Wrong,
-    /// They may be right: a module could not reach its server, and no other has found the password wrong.
-    Unavailable,
+impl From<Result<Identity, Rejected>> for Verdict {
+    fn from(checked: Result<Identity, Rejected>) -> Self {
+        checked.map_or(Self::Rejected, |identity| Self::Accepted(identity.into()))
+    }
 }
 
 /// Runs an [`Authenticator`] for a bounded number of logins at a time. It caches successful logins, and delays the response to

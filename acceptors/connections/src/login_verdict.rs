@@ -8,8 +8,6 @@ use std::time::SystemTime;
 use hind_config::security::authentication::{Answer, Reason};
 use hind_model::security::user::Identity;
 
-use crate::login::{Denial, Rejected};
-
 /// When the token of a login stops being accepted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Expiry {
@@ -82,10 +80,13 @@ pub enum Verdict {
     Pending(Pending),
 }
 
-impl From<Result<Identity, Rejected>> for Verdict {
-    fn from(checked: Result<Identity, Rejected>) -> Self {
-        checked.map_or(Self::Rejected, |identity| Self::Accepted(identity.into()))
-    }
+/// Why a login was rejected.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Denial {
+    /// The credentials are wrong.
+    Wrong,
+    /// They may be right: a module could not reach its server, and no other has found the password wrong.
+    Unavailable,
 }
 
 impl fmt::Debug for Verdict {

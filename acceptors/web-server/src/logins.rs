@@ -5,8 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_connections::login::{Applicant, Denial, LoginChecker};
+use hind_connections::login::{Applicant, LoginChecker};
 use hind_connections::login_throttle::{Attempt, is_token};
+use hind_connections::login_verdict::Denial;
 use hind_connections::token;
 use hind_engine::audit::AuditLogger;
 use hind_logging::line::Line;

@@ -5,8 +5,8 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_connections::login::Denial;
 use hind_connections::login_throttle::{Attempt, SharedThrottle};
+use hind_connections::login_verdict::Denial;
 use hind_logging::catalogue::web;
 use hind_model::security::user::Identity;
 

@@ -14,9 +14,8 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Connection;
-use crate::login::Denial;
 use crate::login_throttle::{Attempt, Scope, SharedThrottle, is_token};
-use crate::login_verdict::Expiry;
+use crate::login_verdict::{Denial, Expiry};
 use crate::runtime::mailbox::Mailbox;
 
 /// The longest wait for a limit.

@@ -1,4 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
+//! The pacer with a simulated clock.
+
 use bytes::Bytes;
 use hind_model::command::{
     Credit, Deliveries, Outcome, Send, Settle, TransactionCommand, UploadBegin,
