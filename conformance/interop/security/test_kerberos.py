@@ -6,13 +6,14 @@ import time
 
 import jpype
 import pytest
+from stomp.exception import ConnectFailedException
 
 from differential.jvm import java_class
 from security.kdc import ENCRYPTION_TYPES, REALM, Initiator, Kdc
 from security.ldap import Directory, with_permissions
 from support.broker import Broker, acceptor_parameters, wait_until
 from support.raw_amqp import CHALLENGE, INIT, OUTCOME, RESPONSE, RawAmqp, binary, encoded, symbol
-from support.stomp_py import Client, Refused
+from support.stomp_py import Client
 
 pytestmark = [pytest.mark.needs("krb5kdc", "kadmin.local", "kinit", "slapd", "java"), pytest.mark.step("GSSAPI", seconds=15)]
 
@@ -199,7 +200,7 @@ def test_the_name_of_a_principal_without_a_ticket_is_refused(broker):
     """Artemis 2.44 admits it after a login of that principal."""
     assert is_let_in(broker.port("amqp"), Initiator(SERVICE))
     for passcode in (None, ""):
-        with pytest.raises(Refused):
+        with pytest.raises(ConnectFailedException):
             Client(broker.port("stomp"), login=f"ann@{REALM}", passcode=passcode)
 
 

@@ -17,15 +17,16 @@ from support.oidc import Provider, WithLogins, module
 from support.paho import Mqtt
 from support.paho import Refused as MqttRefused
 from support.raw_amqp import INIT, OUTCOME, RawAmqp, binary, encoded, symbol
+from support.raw_openwire import RawOpenWire
 from support.raw_stomp import RawStomp, encode
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.needs("node", "java"), pytest.mark.step("tokens", seconds=25)]
+pytestmark = [pytest.mark.hind_only, pytest.mark.needs("node", "java"), pytest.mark.step("tokens", seconds=30)]
 
 LARGEST = 32 * 1024
 # ActiveMQ Classic's client refuses to encode a longer string.
 LARGEST_OF_OPENWIRE = 32766
-LIFETIME = 5
+LIFETIME = 7
 FACTORIES = {
     "core": ("org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory", "tcp://127.0.0.1:{}"),
     "core over HTTP": ("org.apache.activemq.artemis.jms.client.ActiveMQConnectionFactory", "tcp://127.0.0.1:{}?httpEnabled=true"),
@@ -184,23 +185,27 @@ def test_each_connection_and_console_session_ends_when_its_token_expires(broker,
             errors[client] = queue.Queue()
             listener = jpype.JProxy("javax.jms.ExceptionListener", {"onException": lambda it, to=errors[client]: to.put((time.time(), str(it)))})
             stack.enter_context(jms(client, brief)).setExceptionListener(listener)
-        mqtt = stack.enter_context(Mqtt(broker.port("mqtt"), user="", password=brief))
-        old_mqtt = stack.enter_context(Mqtt(broker.port("mqtt"), "old", "3.1.1", user="", password=brief))
+        mqtt, old_mqtt = (Mqtt(broker.port("mqtt"), version, version, user="", password=brief) for version in ("5", "3.1.1"))
+        stack.callback(mqtt.client.loop_stop)
+        stack.callback(old_mqtt.client.loop_stop)
         lasting = stack.enter_context(Mqtt(broker.door("lasting"), user="", password=brief))
         stomp = stack.enter_context(RawStomp(broker.port("stomp"), 20))
         stomp.send(encode("CONNECT", "accept-version:1.2", f"passcode:{brief}"))
         stomp.expect("CONNECTED")
+        openwire = stack.enter_context(RawOpenWire(broker.port("core"))).open(password=brief)
         cookie = console_session(broker, brief)
         assert console_status(broker, cookie) == 200
 
         assert "The token has expired" in stomp.expect("ERROR").headers["message"] and time.time() > earliest - 0.1 and stomp.closed()
         assert mqtt.gone() == (True, 0xA0) and not old_mqtt.gone()[0]
-        for client, text in zip(clients, ["AMQ219006", "The token has expired", "amqp:unauthorized-access"], strict=True):
+        assert b"SecurityException" in (last := openwire.until_closed()[-1]) and b"The token has expired" in last
+        # OpenWire's client reports that frame and the closed socket in either order.
+        for client, text in zip(clients, ["AMQ219006", "JMS", "amqp:unauthorized-access"], strict=True):
             at, error = errors[client].get(timeout=20)
             assert text in error and at > earliest - 0.1, client
         wait_until(lambda: console_status(broker, cookie) == 302, 1, "the end of the console session")
         assert lasting.publish("tokens/lasting") == 0
-    wait_until(lambda: broker.log_text().count("the token of user bob has expired") == 6, what="one line for each connection")
+    wait_until(lambda: broker.log_text().count("the token of user bob has expired") == 7, what="one line for each connection")
 
 
 @contextmanager
@@ -218,9 +223,9 @@ def renewing(broker, method):
 def test_mqtt_5_renews_its_token_by_auth(broker, provider, token):
     with renewing(broker, "OAUTHBEARER") as answer:
         assert answer(token()) == "connack 0"
-        assert answer(token(seconds=3)) == "auth 0"
         earliest = int(time.time()) + LIFETIME
-        assert answer(token(seconds=LIFETIME, size=LARGEST, roles=["amq", "more"])) == "auth 0"
+        longer = token(seconds=LIFETIME, size=LARGEST, roles=["amq", "more"])
+        assert (answer(token(seconds=4)), answer(longer)) == ("auth 0", "auth 0")
         assert answer() == f"disconnect {0xA0}" and time.time() > earliest - 0.1
     for unfit in (token("bob"), token(roles=["other"]), provider.sign(provider.claims(exp=1))[0]):
         with renewing(broker, "OAUTH2-JWT") as answer:
