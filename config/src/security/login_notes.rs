@@ -45,7 +45,7 @@ fn reason(option: &WrittenOption, module: &Module) -> Option<(Level, &'static st
         {
             (
                 Level::Info,
-                "users and roles are names, and Hind loads no Java classes",
+                "users and roles are names, and Hind loads no Java classes (manual: Replacing plugins, guides/plugins.md)",
             )
         }
         (name, Module::Basic(LoginModule::Ldap(ldap))) => {
