@@ -2,6 +2,7 @@
 //! Conversion between a PUBLISH and the engine's message, with Artemis's property names (manual, chapter MQTT).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -140,7 +141,16 @@ pub(crate) fn encode_properties(
         seen |= bit;
         is_first
     };
+    // After a way through another protocol, a user property is followed by its copy under the plain name.
+    let mut user_properties = BTreeSet::new();
     for (name, value) in message.carried() {
+        if let (None, Value::Text(text)) = (&message.published, value) {
+            match user_property_name(name) {
+                Some(own) => user_properties.extend([(own, text)]),
+                None if user_properties.contains(&(name, text)) => continue,
+                None => {}
+            }
+        }
         match (name, value) {
             (PAYLOAD_FORMAT, value) => {
                 if first(1) {
@@ -189,9 +199,15 @@ fn response_topic<'a>(reply_to: &'a str, addresses: &WildcardSyntax) -> Cow<'a, 
     Cow::Owned(String::from_utf8_lossy(&topic).into_owned())
 }
 
+/// The publisher's name for a property that was an MQTT user property.
+fn user_property_name(stored: &str) -> Option<&str> {
+    let rest = stored.strip_prefix(MQTT_USER_PROPERTY)?;
+    Some(rest.split_once('.').map_or(rest, |(_, name)| name))
+}
+
 fn carry_as_user_property(name: &str, value: Value<'_>, carried: &mut BytesMut) {
-    let name = match name.strip_prefix(MQTT_USER_PROPERTY) {
-        Some(rest) => rest.split_once('.').map_or(rest, |(_, name)| name),
+    let name = match user_property_name(name) {
+        Some(own) => own,
         // Internal properties of the broker.
         None if name.starts_with("_AMQ_") || name.starts_with("__AMQ_") => return,
         None => name,
