@@ -101,13 +101,14 @@ struct Export {
 
 impl Export {
     fn run(&self) {
-        let (mut batch, mut request) = (Vec::new(), Vec::new());
+        let (mut batch, mut request, mut origin) = (Vec::new(), Vec::new(), 0);
         let (mut resource, mut lost, mut reported_drops) = (None, 0, 0);
         while self.queue.take(self.tracing.delay, &mut batch) {
             // The node has its id before it takes a message.
             let resource = resource.get_or_insert_with(|| self.resource());
             request.clear();
-            otlp::request(resource, &batch, self.origin(), &mut request);
+            origin = self.origin(origin);
+            otlp::request(resource, &batch, origin, &mut request);
             let count = batch.drain(..).count();
             if let Err(failure) = self.post(&request) {
                 lost += count;
@@ -153,11 +154,17 @@ impl Export {
         }
     }
 
-    /// The start of the monotonic clock in ns since 1970, by the wall clock of now.
-    fn origin(&self) -> u64 {
+    /// The start of the monotonic clock in ns since 1970. It follows the wall clock only in steps of a millisecond or more, so
+    /// that the spans of one message keep their order across requests.
+    fn origin(&self, last: u64) -> u64 {
         let wall = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let wall = u64::try_from(wall.as_nanos()).unwrap_or(u64::MAX);
-        wall.saturating_sub(self.clock.monotonic().as_nanos())
+        let origin = wall.saturating_sub(self.clock.monotonic().as_nanos());
+        if origin.abs_diff(last) < 1_000_000 {
+            last
+        } else {
+            origin
+        }
     }
 
     /// The configured attributes, and Hind's own for the names that those lack.

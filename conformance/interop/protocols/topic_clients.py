@@ -39,7 +39,7 @@ class JmsClient:
         self.session.createProducer(self.session.createTopic(topic)).send(self.message(body, properties))
 
     def subscribe(self, topic: str, selector: str | None = None) -> None:
-        self.consumer = self.session.createConsumer(self.session.createTopic(topic), selector)
+        self.consumer = self.session.createConsumer(self.session.createTopic(topic), *filter(None, [selector]))
 
     def receive(self) -> Properties:
         message = receive(self.consumer)

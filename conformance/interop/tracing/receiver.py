@@ -82,7 +82,10 @@ class Receiver(ThreadingHTTPServer):
         def found() -> list[Span]:
             return sorted((it for it in self.spans if it.trace == trace), key=lambda it: int(it.decoded.start_time_unix_nano))
 
-        wait_until(lambda: len(found()) >= count, 30, f"{count} spans of the trace {trace}", pause=0.02)
+        try:
+            wait_until(lambda: len(found()) >= count, 30, f"{count} spans of the trace {trace}", pause=0.02)
+        except AssertionError as error:
+            raise AssertionError(f"{error}; found {[it.name for it in found()]}") from None
         return found()
 
     def span(self, trace: str, wanted: Mapping[str, object]) -> Span:

@@ -14,7 +14,7 @@ from proton import Message, symbol
 
 from migration.clients import PROTOCOLS
 from protocols.topic_clients import topic_clients
-from security.certificates import ANN, AUTHORITY
+from security.certificates import ANN, AUTHORITY, SERVER
 from sites.linked import Site, addresses, connected
 from support import qpid_proton
 from support.broker import PASSWORD, USER, address_setting, changes, core_settings, wait_until
@@ -49,12 +49,7 @@ def operations(spans):
 
 
 def await_remote_queues(node, address, count):
-    def has_them():
-        with Stomp(node.port("stomp")) as client:
-            known = address in client.manage("broker", "getAddressNames")
-            return known and len(client.manage(f"address.{address}", "getRemoteQueueNames")) == count
-
-    wait_until(has_them, 30, "the remote bindings", pause=0.05)
+    wait_until(lambda: len(Site(node).manage(f"address.{address}", "getRemoteQueueNames") or []) == count, 30, "the remote bindings", pause=0.05)
 
 
 def send_and_receive(broker, queue, **headers):
@@ -91,7 +86,7 @@ def nodes(hind, receiver):
     with ExitStack() as stack:
         cluster = LoopbackCluster(stack, hind, "ab")
         for name in "ab":
-            member = cluster.create(name, SINGLE)
+            member = cluster.create(name, SINGLE, addresses(multicast="hop shop.orders"))
             export_to(receiver, member, {"SERVICE_NAME": name, "TRACES_SAMPLER": "parentbased_always_on"})
             member.start()
         yield cluster.members
@@ -133,8 +128,7 @@ def test_the_context_survives_every_conversion_over_a_link(link, traced, receive
                                  "</bridge-to-address></bridge>", addresses(multicast=topic)),
         "mirror": connected(traced.port("amqp"), f'<mirror address-filter="{topic}"/>', addresses(multicast=topic)),
     }
-    with Stomp(traced.port("stomp")) as client:
-        client.manage("broker", "createAddress", topic, "MULTICAST")
+    Site(traced).manage("broker", "createAddress", topic, "MULTICAST")
     near = start_broker(Tracing, receiver=receiver, configure=links[link])
     if link == "mirror":
         # A mirror sends only what has reached a queue, and the target puts it on the queues with the same names.
@@ -143,8 +137,7 @@ def test_the_context_survives_every_conversion_over_a_link(link, traced, receive
 
 
 def check_mirrored(connect, receiver, near, far, topic):
-    with Stomp(near.port("stomp")) as client:
-        client.manage("broker", "createQueue", f'{{"name":"{topic}","address":"{topic}","routing-type":"MULTICAST"}}')
+    Site(near).manage("broker", "createQueue", f'{{"name":"{topic}","address":"{topic}","routing-type":"MULTICAST"}}')
     Site(far).await_queues(topic, 1)
     with Stomp(far.port("stomp")) as consumer:
         consumer.subscribe(f"{topic}::{topic}", ack="auto", routing="MULTICAST")
@@ -163,7 +156,7 @@ def test_one_trace_leads_from_an_instrumented_jms_producer_over_a_cluster_hop_to
     subprocess.run(["javac", "-proc:none", "-cp", libraries, "-d", tmp_path, HERE / "Producer.java"], check=True, timeout=300)
     variables = {"SERVICE_NAME": "shop", "EXPORTER_OTLP_ENDPOINT": receiver.url, "METRICS_EXPORTER": "none", "LOGS_EXPORTER": "none",
                  "INSTRUMENTATION_COMMON_DEFAULT_ENABLED": "false", "INSTRUMENTATION_JMS_ENABLED": "true"}
-    with Mqtt(second.port("mqtt"), "traced") as consumer:
+    with Mqtt(second.port("mqtt"), "traced", session=60) as consumer:
         consumer.subscribe("shop/orders")
         await_remote_queues(first, "shop.orders", 1)
         command = [*JAVA, f"-javaagent:{agent}", "-cp", f"{tmp_path}:{libraries}", "Producer",
@@ -192,8 +185,8 @@ def test_a_trace_that_the_first_node_starts_reaches_every_consumer(nodes, receiv
             first, *others = [context_of(it.receive()) for it in consumers]
             assert (len(first), others) == (1, [first] * len(others)), protocol
             _, trace, parent, _ = first[0][1].split("-")
-            # On each node, `accept`, `store` and three spans for each consumer; on the first, also those of the copy for the second.
-            spans = receiver.trace(trace, 2 * (2 + 3 * len(PROTOCOLS)) + 4)
+            # `accept` on each node, and three spans for each consumer and for the cluster bridge.
+            spans = receiver.trace(trace, 2 + 3 * (len(consumers) + 1))
             assert [(it.name, it.id, it.resource["service.name"]) for it in spans if it.parent != parent] == [("accept started", parent, "a")]
 
 
@@ -207,15 +200,14 @@ def test_spans_have_the_resource_the_attributes_and_the_times_of_their_steps(tra
     by_name = {it.name.removesuffix(" " + "é" * 256): it for it in spans}
     times = [it for name in ("accept", "store", "wait", "deliver", "settle")
              for it in (by_name[name].decoded.start_time_unix_nano, by_name[name].decoded.end_time_unix_nano)]
-    # Each request has its own reading of the wall clock.
+    # The broker converts its monotonic times, and may be preempted between the readings of the two clocks.
     slack = 100_000_000
     assert all(earlier <= later + slack for earlier, later in zip([before, *times], [*times, time.time_ns()], strict=True))
     assert by_name["accept"].attributes | {"hind.message.id": 0, "client.port": 0} == {
         "messaging.system": "activemq", "messaging.operation.name": "accept", "messaging.destination.name": "é" * 256, "hind.message.id": 0,
         "network.protocol.name": "stomp", "client.address": "127.0.0.1", "client.port": 0, "messaging.message.body.size": 4, "hind.queues": 1}
     assert by_name["settle"].attributes["hind.outcome"] == "accepted"
-    with Stomp(traced.port("stomp")) as client:
-        expected = {"service.name": "orders broker", "zone": "a,b", "service.instance.id": client.manage("broker", "getNodeID")}
+    expected = {"service.name": "orders broker", "zone": "a,b", "service.instance.id": Site(traced).manage("broker", "getNodeID")}
     assert expected.items() <= spans[0].resource.items()
 
 
@@ -263,7 +255,7 @@ def test_spans_are_exported_with_tls_headers_and_gzip_also_at_a_stop(start_broke
     subprocess.run(["openssl", *words], check=True, timeout=60)
     tls.load_cert_chain(tmp_path / "server.pem")
     tls.verify_mode = ssl.CERT_REQUIRED
-    options = {"CERTIFICATE": AUTHORITY, "CLIENT_CERTIFICATE": ANN["cert"], "CLIENT_KEY": ANN["key"], "COMPRESSION": "gzip",
+    options = {"CERTIFICATE": SERVER, "CLIENT_CERTIFICATE": ANN["cert"], "CLIENT_KEY": ANN["key"], "COMPRESSION": "gzip",
                "HEADERS": "api-key=s3cret%20key"}
     variables = {f"EXPORTER_OTLP_{name}": it for name, it in options.items()} | {"BSP_SCHEDULE_DELAY": 600_000}
     with Receiver(tls) as secure:
