@@ -7,7 +7,7 @@ use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
 use crate::context::Context;
 use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_reserved;
-use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::queue_operation::remove::{remove_message, remove_paged, report_departure};
 use crate::state::State;
 use crate::storage::record::{Flight, Record};
 use crate::turn::{Turn, Unit};
@@ -70,8 +70,7 @@ fn end_packet(
     let mut unit = Unit::new();
     if kept {
         let why = Departure::Acknowledged;
-        cx.for_mirrors()
-            .mirror_removal((flight.queue, flight.message), why, &mut unit, turn);
+        report_departure(cx, (flight.queue, flight.message), why, &mut unit, turn);
         acknowledge_flight(&mut cx.state, flight, &mut unit, turn);
         unit.push(Record::PacketAcknowledged {
             session: id,

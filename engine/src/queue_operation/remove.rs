@@ -27,11 +27,11 @@ pub(crate) fn remove_messages(
     cx.commit(from, &unit, sync, turn);
 }
 
-/// Removes a message from a queue and counts it: with a record in `unit` if it is journalled, or else at once.
-pub(crate) fn remove_message(
+/// Tells the tracer, the logging plugin and the mirrors of a message that is about to leave its queue.
+#[inline]
+pub(crate) fn report_departure(
     cx: &mut Context,
-    queue_id: QueueId,
-    message: MessageId,
+    (queue_id, message): (QueueId, MessageId),
     why: Departure,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
@@ -46,6 +46,18 @@ pub(crate) fn remove_message(
     }
     cx.for_mirrors()
         .mirror_removal((queue_id, message), why, unit, turn);
+}
+
+/// Removes a message from a queue and counts it: with a record in `unit` if it is journalled, or else at once.
+pub(crate) fn remove_message(
+    cx: &mut Context,
+    queue_id: QueueId,
+    message: MessageId,
+    why: Departure,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    report_departure(cx, (queue_id, message), why, unit, turn);
     let Some(queue) = cx.state.queues.get_mut(queue_id) else {
         return;
     };
