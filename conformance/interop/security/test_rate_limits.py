@@ -218,3 +218,15 @@ def test_a_slowed_user_consumes_and_is_reported_while_another_sends_freely(broke
         assert broker.log_text().count("HIND3105") <= 20
         broker.lift_limits(user)
         assert topic.take(len(held)) == held
+
+
+def test_held_messages_are_stored_when_the_broker_stops(start_broker):
+    broker, bodies = start_broker(Limited, anonymous=False), numbered(300)
+    with stomp_of(broker, "stalled0") as client:
+        client.send(b"".join(encode("SEND", "destination:kept", "destination-type:ANYCAST", "persistent:true", body=it) for it in bodies))
+        wait_until(lambda: "HIND3105" in broker.log_text(), what="the line about the slowed user")
+        assert broker.stop() == 0
+    broker.start()
+    with stomp_of(broker, USER) as consumer:
+        consumer.send(encode("SUBSCRIBE", "id:1", "destination:kept", "subscription-type:ANYCAST"))
+        assert [consumer.expect("MESSAGE").body for _ in bodies] == bodies
