@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::Connection;
-use crate::login_throttle::{Attempt, Scope, SharedThrottle, is_token};
+use crate::login_throttle::{Attempt, Scope, SharedThrottle, Throttled, is_token};
 use crate::login_verdict::{Denial, Expiry};
 use crate::runtime::mailbox::Mailbox;
 
@@ -53,26 +53,38 @@ impl Guess {
         }
     }
 
-    /// Waits until the password may be checked. `None`: it is refused.
-    async fn await_turn(self, checks: Arc<Semaphore>) -> Option<Checking> {
-        let mut has_waited = false;
-        loop {
-            let permit = tokio::time::timeout(PERMIT_WAIT_MAX, Arc::clone(&checks).acquire_owned());
-            let permit = permit.await.ok().and_then(Result::ok);
-            let Err(throttled) = self.throttle.check(&self.attempt()) else {
-                return Some((self, permit));
-            };
-            drop(permit);
-            if std::mem::replace(&mut has_waited, true) {
-                return None;
-            }
-            self.throttle.note(&self.attempt(), throttled);
-            // A password that is known to be wrong gains nothing by waiting.
-            if throttled.scope == Scope::Password || throttled.retry_after > WAIT_MAX {
-                return None;
-            }
-            tokio::time::sleep(throttled.retry_after).await;
+    /// Waits until the password may be checked. `None`: it is refused. `known` is a limit that it has just met.
+    async fn await_turn(
+        self,
+        checks: Arc<Semaphore>,
+        known: Option<Throttled>,
+    ) -> Option<Checking> {
+        let first = match known {
+            Some(throttled) => Err(throttled),
+            None => self.await_permit(&checks).await,
+        };
+        let throttled = match first {
+            Ok(permit) => return Some((self, permit)),
+            Err(throttled) => throttled,
+        };
+        self.throttle.note(&self.attempt(), throttled);
+        // A password that is known to be wrong gains nothing by waiting.
+        if throttled.scope == Scope::Password || throttled.retry_after > WAIT_MAX {
+            return None;
         }
+        tokio::time::sleep(throttled.retry_after).await;
+        let permit = self.await_permit(&checks).await.ok()?;
+        Some((self, permit))
+    }
+
+    /// Waits for the verdicts of its network's other passwords, and then asks the throttle.
+    async fn await_permit(
+        &self,
+        checks: &Arc<Semaphore>,
+    ) -> Result<Option<OwnedSemaphorePermit>, Throttled> {
+        let permit = tokio::time::timeout(PERMIT_WAIT_MAX, Arc::clone(checks).acquire_owned());
+        let permit = permit.await.ok().and_then(Result::ok);
+        self.throttle.check(&self.attempt()).map(|()| permit)
     }
 }
 
@@ -111,17 +123,19 @@ impl Connection {
             return check(login, mailbox, None);
         };
         let checks = guess.throttle.checks_of(guess.peer);
-        if let Ok(permit) = Arc::clone(&checks).try_acquire_owned()
-            && guess.throttle.check(&guess.attempt()).is_ok()
-        {
-            return check(login, mailbox, Some((guess, Some(permit))));
+        let mut throttled = None;
+        if let Ok(permit) = Arc::clone(&checks).try_acquire_owned() {
+            throttled = guess.throttle.check(&guess.attempt()).err();
+            if throttled.is_none() {
+                return check(login, mailbox, Some((guess, Some(permit))));
+            }
         }
         if let Some(handshake) = self.entrance.handshake.as_mut() {
             handshake.until = handshake.until.after(WAIT_MAX);
         }
         let connection = Arc::downgrade(&mailbox);
         tokio::spawn(async move {
-            let (checking, mut login) = (guess.await_turn(checks).await, login);
+            let (checking, mut login) = (guess.await_turn(checks, throttled).await, login);
             if checking.is_none() {
                 login.exchanged = Some(End::Refuted);
             }
