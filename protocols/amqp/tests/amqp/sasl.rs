@@ -390,9 +390,11 @@ fn an_expired_token_closes_the_connection_at_every_stage() {
         driver.passes(Duration::from_secs(9));
         assert_eq!(driver.close, None);
         driver.passes(Duration::from_secs(1));
+        let close = "close channel=0 error=amqp:unauthorized-access";
         match stage {
             0 => driver.expects([]),
-            _ => driver.expects_close("amqp:unauthorized-access"),
+            1 => driver.expects(["open", close]),
+            _ => driver.expects([close]),
         }
         assert!(
             matches!(&driver.close, Some(Close::Refused(why)) if why.contains("user ann has expired"))

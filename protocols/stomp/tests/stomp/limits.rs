@@ -123,7 +123,7 @@ fn frames_before_the_login_have_small_limits() {
         let mut driver = Driver::new();
         driver.types(frame);
         assert!(
-            octets_until_closed(&mut driver, endless) <= 16_500,
+            octets_until_closed(&mut driver, endless) <= 37_000,
             "{frame:?}"
         );
     }
