@@ -20,7 +20,7 @@ pub mod properties_file;
 pub mod security;
 mod settings;
 #[doc(hidden)]
-pub mod tracing;
+pub mod traces;
 mod uri;
 mod value;
 mod vocabulary;

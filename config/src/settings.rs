@@ -37,7 +37,7 @@ use crate::broker::{
 };
 use crate::error::{ConfigError, Effective, Findings, Position};
 use crate::security::secrets::Codec;
-use crate::tracing::Tracing;
+use crate::traces::TraceExport;
 use crate::vocabulary::Vocabulary;
 use crate::xml::reader::Reader;
 use crate::xml::{Element, Source};
@@ -60,7 +60,7 @@ pub struct Settings {
     pub acceptors: Vec<Acceptor>,
     /// The export of traces; `None` if it is off.
     #[doc(hidden)]
-    pub tracing: Option<Tracing>,
+    pub trace_export: Option<TraceExport>,
     /// The connection routers that acceptors can name.
     #[doc(hidden)]
     pub connection_routers: Vec<ConnectionRouter>,
@@ -211,7 +211,7 @@ pub(crate) fn read(
         core_subscription_names,
         lock_coordinators,
         connection_routers,
-        tracing: Tracing::read(&core.position, variables, findings),
+        trace_export: TraceExport::read(&core.position, variables, findings),
         acceptors,
         cluster,
         reported: Reported::read(core, &connectors, findings),

@@ -46,7 +46,7 @@ mod scan;
 mod send;
 mod session;
 pub mod summary;
-mod tracing;
+mod traces;
 
 use std::collections::BTreeSet;
 

@@ -5,9 +5,9 @@ use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant, SystemTime};
 
 use hind_config::Settings;
-use hind_config::tracing::Tracing;
+use hind_config::traces::TraceExport;
 use hind_connections::connection::SharedContext;
-use hind_logging::catalogue::tracing::{EXPORT_FAILED, NOT_STARTED, SPANS_DROPPED};
+use hind_logging::catalogue::traces;
 use hind_logging::line::{self, Line};
 use hind_logging::quota::Quota;
 use hind_system::clock::Clock;
@@ -37,12 +37,12 @@ pub struct Exporter {
 impl Exporter {
     /// Starts to trace the messages of a broker that has had no input yet, if the settings ask for it. A failure is logged.
     pub fn start(settings: &Settings, context: &Arc<SharedContext>) -> Option<Self> {
-        let tracing = settings.tracing.as_ref()?;
-        let url = tracing.shown_url();
-        let started = Self::try_start(tracing, &settings.name, context);
+        let options = settings.trace_export.as_ref()?;
+        let url = options.shown_url();
+        let started = Self::try_start(options, &settings.name, context);
         match &started {
             Ok(_) => Line::server_info(format!("Exporting traces to {url}")).log(),
-            Err(cause) => NOT_STARTED.log(format!(
+            Err(cause) => traces::NOT_STARTED.log(format!(
                 "Cannot export traces to {url}: {cause}. The broker serves without tracing; correct the OTEL_* variables."
             )),
         }
@@ -50,15 +50,15 @@ impl Exporter {
     }
 
     fn try_start(
-        tracing: &Tracing,
+        options: &TraceExport,
         name: &str,
         context: &Arc<SharedContext>,
     ) -> Result<Self, String> {
         let seed = entropy::seed().map_err(|error| format!("no random bytes: {error}"))?;
-        let queue = Arc::new(SpanQueue::new(tracing.queue_size, tracing.batch_size));
+        let queue = Arc::new(SpanQueue::new(options.queue_size, options.batch_size));
         let export = Export {
-            receiver: Receiver::new(tracing)?,
-            tracing: tracing.clone(),
+            receiver: Receiver::new(options)?,
+            options: options.clone(),
             broker: name.to_owned(),
             queue: Arc::clone(&queue),
             clock: context.clock,
@@ -75,7 +75,7 @@ impl Exporter {
         spawned.map_err(|error| format!("no thread: {error}"))?;
         let sink = Arc::clone(&queue);
         let put = Box::new(move |spans: &mut _| sink.put(spans));
-        context.turn.start_tracing(tracing.sampler, seed, put);
+        context.turn.start_tracing(options.sampler, seed, put);
         let ended = ended.into();
         Ok(Self { queue, ended })
     }
@@ -91,7 +91,7 @@ impl Drop for Exporter {
 
 struct Export {
     receiver: Receiver,
-    tracing: Tracing,
+    options: TraceExport,
     broker: String,
     queue: Arc<SpanQueue>,
     clock: Clock,
@@ -103,7 +103,7 @@ impl Export {
     fn run(&self) {
         let (mut batch, mut request, mut origin) = (Vec::new(), Vec::new(), 0);
         let (mut resource, mut lost, mut reported_drops) = (None, 0, 0);
-        while self.queue.take(self.tracing.delay, &mut batch) {
+        while self.queue.take(self.options.delay, &mut batch) {
             // The node has its id before it takes a message.
             let resource = resource.get_or_insert_with(|| self.resource());
             request.clear();
@@ -120,11 +120,11 @@ impl Export {
             let dropped = self.queue.dropped();
             if dropped > reported_drops && self.quota.admits("", "dropped", 1).is_some() {
                 reported_drops = dropped;
-                SPANS_DROPPED.log(format!(
+                traces::SPANS_DROPPED.log(format!(
                     "The queue of {} spans for {} was full; {dropped} spans have been dropped so far. Messages are not affected. \
                      Sample fewer messages, or raise OTEL_BSP_MAX_QUEUE_SIZE.",
-                    self.tracing.queue_size,
-                    self.tracing.shown_url()
+                    self.options.queue_size,
+                    self.options.shown_url()
                 ));
             }
         }
@@ -146,9 +146,9 @@ impl Export {
 
     fn log_failure(&self, failure: &Failure, lost: usize) {
         if self.quota.admits("", "failed", 1).is_some() {
-            EXPORT_FAILED.log(format!(
+            traces::EXPORT_FAILED.log(format!(
                 "Cannot export spans to {}: {}. {lost} spans have been lost so far; messages are not affected. Check the receiver.",
-                self.tracing.shown_url(),
+                self.options.shown_url(),
                 failure.cause
             ));
         }
@@ -180,7 +180,7 @@ impl Export {
         let own = own
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), value?.to_owned())));
-        let mut resource = Vec::from_iter(self.tracing.resource.iter().cloned().chain(own));
+        let mut resource = Vec::from_iter(self.options.resource.iter().cloned().chain(own));
         resource.sort_by(|a, b| a.0.cmp(&b.0));
         resource.dedup_by(|later, first| later.0 == first.0);
         resource

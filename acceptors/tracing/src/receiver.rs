@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use hind_config::tracing::Tracing;
+use hind_config::traces::TraceExport;
 use hind_http_client::agent::resolving_agent;
 use hind_tls::{Client, Options, Pem};
 use ureq::Agent;
@@ -39,18 +39,18 @@ pub(crate) struct Failure {
 
 impl Receiver {
     /// Checks the settings and reads the certificates. An error shows no header value and no password.
-    pub fn new(tracing: &Tracing) -> Result<Self, String> {
-        let uri = tracing.url.parse::<Uri>().ok();
+    pub fn new(options: &TraceExport) -> Result<Self, String> {
+        let uri = options.url.parse::<Uri>().ok();
         let uri = uri.filter(|it| matches!(it.scheme_str(), Some("http" | "https")));
         let uri = uri.ok_or("the endpoint is not an http or https URL")?;
         let tls = match uri.scheme_str() {
-            Some("https") => Ok(tls_client(tracing)?),
+            Some("https") => Ok(tls_client(options)?),
             _ => Err("TLS is not configured".to_owned()),
         };
         let mut headers = HeaderMap::new();
         let agent = concat!("hind/", env!("CARGO_PKG_VERSION"));
         headers.insert(USER_AGENT, HeaderValue::from_static(agent));
-        for (place, (name, value)) in tracing.headers.iter().enumerate() {
+        for (place, (name, value)) in options.headers.iter().enumerate() {
             let header = HeaderName::try_from(name)
                 .ok()
                 .zip(HeaderValue::try_from(value).ok());
@@ -67,14 +67,14 @@ impl Receiver {
             CONTENT_TYPE,
             HeaderValue::from_static("application/x-protobuf"),
         );
-        if tracing.uses_gzip {
+        if options.uses_gzip {
             headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
         }
         Ok(Self {
-            agent: resolving_agent(tracing.timeout, tls),
+            agent: resolving_agent(options.timeout, tls),
             uri,
             headers,
-            uses_gzip: tracing.uses_gzip,
+            uses_gzip: options.uses_gzip,
         })
     }
 
@@ -111,20 +111,20 @@ impl Receiver {
     }
 }
 
-fn tls_client(tracing: &Tracing) -> Result<Client, String> {
+fn tls_client(options: &TraceExport) -> Result<Client, String> {
     let read = |path: &String| {
         let bytes = std::fs::read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
         let text = String::from_utf8_lossy(&bytes);
         Ok::<_, String>(text.trim_start_matches('\u{feff}').to_owned())
     };
-    let mut pem = match &tracing.certificate {
+    let mut pem = match &options.certificate {
         Some(path) => Pem {
             trusted: read(path)?,
             identity: None,
         },
         None => Pem::open(&Options::connector(), Path::new(".")).map_err(|it| it.to_string())?,
     };
-    if let Some((certificate, key)) = &tracing.identity {
+    if let Some((certificate, key)) = &options.identity {
         pem.identity = Some((read(certificate)?, read(key)?));
     }
     Client::from_pem(&pem).map_err(|error| error.to_string())

@@ -11,15 +11,13 @@ from contextlib import ExitStack
 import pytest
 
 from bodies.clients import topic as declared_topic
-from bodies.jms import body_of
-from differential.jvm import java_class
-from migration.clients import FACTORIES, PROTOCOLS, receive
+from migration.clients import PROTOCOLS, receive
+from protocols.topic_clients import topic_clients
 from support.broker import Broker, address_setting, changes, core_settings, wait_until
 from support.loopback_cluster import SINGLE, LoopbackCluster
 from support.paho import Mqtt, Will, user_properties
 from support.qpid_proton import Client as Proton
 from support.raw_stomp import encode
-from support.stomp_py import Client as Stomp
 
 pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
 
@@ -35,89 +33,9 @@ PLUGIN = ('<broker-plugins><broker-plugin class-name="org.apache.activemq.artemi
           f'<property key="ROLE_PROPERTY" value="{ROLE}"/></broker-plugin></broker-plugins>')
 
 
-class Jms:
-    """A JMS client of Core, AMQP or OpenWire. Like the other two, it sends to and receives from topics."""
-
-    def __init__(self, jars, broker, protocol, client_id, user):
-        name, url = FACTORIES[protocol]
-        self.connection = java_class(jars, name)(url.format(f"{broker.host}:{broker.port('core')}")).createConnection(user, user)
-        self.connection.setClientID(client_id)
-        self.connection.start()
-        self.session = self.connection.createSession(False, 1)
-        self.consumer = None
-
-    def close(self):
-        self.connection.close()
-
-    def message(self, body, properties):
-        message = self.session.createTextMessage(body)
-        for name, value in properties.items():
-            message.setStringProperty(name, value)
-        return message
-
-    def send(self, topic, body, properties):
-        self.session.createProducer(self.session.createTopic(topic)).send(self.message(body, properties))
-
-    def subscribe(self, topic, selector=""):
-        self.consumer = self.session.createConsumer(self.session.createTopic(topic), selector)
-
-    def receive(self):
-        message = receive(self.consumer)
-        return [(name, message.getStringProperty(name)) for name in map(str, message.getPropertyNames()) if name in READ]
-
-    def text(self):
-        kind, value = body_of(receive(self.consumer))
-        return value if kind == "text" else value.decode()
-
-
-class StompClient:
-    def __init__(self, broker, client_id, user):
-        self.client = Stomp(broker.port("stomp"), login=user, passcode=user, **{"client-id": client_id})
-        self.close = self.client.close
-
-    def send(self, topic, body, properties):
-        self.client.send(topic, body, routing="MULTICAST", persistent="true", **properties)
-
-    def subscribe(self, topic, selector=None):
-        self.client.subscribe(topic, ack="auto", routing="MULTICAST", **({"selector": selector} if selector else {}))
-
-    def receive(self):
-        return [it for it in self.client.message().headers.items() if it[0] in READ]
-
-    def text(self):
-        return self.client.bodies(1)[0]
-
-
-class MqttClient:
-    def __init__(self, broker, client_id, user):
-        self.client = Mqtt(broker.port("mqtt"), client_id, user=user, password=user)
-        self.close = self.client.close
-
-    def send(self, topic, body, properties):
-        values = {"UserProperty": list(properties.items())} if properties else {}
-        assert self.client.publish(topic.replace(".", "/"), body, **values) < 0x80
-
-    def subscribe(self, topic, _selector=None):
-        self.client.subscribe(topic.replace(".", "/"))
-
-    def receive(self):
-        return [it for it in user_properties(self.client.message()) if it[0] in READ]
-
-    def text(self):
-        return self.client.payloads(1)[0]
-
-
 @pytest.fixture
 def connect(artemis):
-    """A function that connects a client of a protocol, which is closed after the test."""
-    with ExitStack() as stack:
-
-        def client_of(broker, protocol, client_id, user="a"):
-            kind = {"stomp": StompClient, "mqtt": MqttClient}.get(protocol)
-            client = kind(broker, client_id, user) if kind else Jms(artemis.parents[1] / "lib", broker, protocol, client_id, user)
-            stack.callback(client.close)
-            return client
-
+    with topic_clients(artemis) as client_of:
         yield client_of
 
 
@@ -144,10 +62,14 @@ def now():
     return int(time.time() * 1000)
 
 
+def read(properties):
+    return [it for it in properties if it[0] in READ]
+
+
 def assert_stamped(properties, since, node, client_id, source="127.0.0.1", **others):
     """Each stamp is there once."""
     arrival = dict(properties).get(TIME, "0")
-    assert sorted(properties) == sorted({TIME: arrival, NODE: node, CLIENT_ID: client_id, SOURCE: source, **others}.items())
+    assert sorted(read(properties)) == sorted({TIME: arrival, NODE: node, CLIENT_ID: client_id, SOURCE: source, **others}.items())
     assert since - 100 <= int(arrival) <= now() + 100
 
 
@@ -206,13 +128,13 @@ def test_a_retained_will_is_stamped_and_stays_so_after_a_restart(stamping, conne
     with Mqtt(stamping.port("mqtt"), "watcher") as watcher:
         watcher.subscribe("stamped/will")
         Mqtt(stamping.port("mqtt"), "mortal", will=Will("stamped/will", "gone", 1, True, UserProperty=list(FORGED.items()))).drop()
-        published = [it for it in user_properties(watcher.message()) if it[0] in READ]
+        published = read(user_properties(watcher.message()))
     assert_stamped(published, since, node, "mortal")
     stamping.stop()
     stamping.start()
     late = connect(stamping, "mqtt", "late")
     late.subscribe("stamped.will")
-    assert late.receive() == published
+    assert read(late.receive()) == published
 
 
 def test_an_amqp_consumer_reads_the_stamps_and_the_reason_of_an_amqp_dead_letter(stamping, connect):

@@ -6,6 +6,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
+from bodies.jms import body_of
 from differential.jvm import java_class
 from migration.clients import FACTORIES, receive
 from support.broker import Broker
@@ -45,6 +46,10 @@ class JmsClient:
         message = receive(self.consumer)
         return [(name, str(message.getObjectProperty(name))) for name in map(str, message.getPropertyNames())]
 
+    def text(self) -> str:
+        kind, value = body_of(receive(self.consumer))
+        return str(value if kind == "text" else value.decode())
+
 
 class StompClient:
     def __init__(self, broker: Broker, client_id: str, user: str) -> None:
@@ -62,6 +67,9 @@ class StompClient:
     def receive(self) -> Properties:
         return list(self.client.message().headers.items())
 
+    def text(self) -> str:
+        return self.client.bodies(1)[0]
+
 
 class MqttClient:
     def __init__(self, broker: Broker, client_id: str, user: str) -> None:
@@ -77,6 +85,9 @@ class MqttClient:
 
     def receive(self) -> Properties:
         return user_properties(self.client.message())
+
+    def text(self) -> str:
+        return self.client.payloads(1)[0]
 
 
 @contextmanager

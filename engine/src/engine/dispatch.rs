@@ -8,7 +8,7 @@ use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
 
 use super::Engine;
-use super::tracing::trace_deliveries;
+use super::traces::trace_deliveries;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::redelivery::expire_message;
@@ -102,18 +102,16 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     let (before, has_redistributor) = (turn.events.len(), queue.has_redistributor());
     let dispatched = queue.dispatch(turn.now.wall, limits, client_sessions, turn.events);
     cx.state.work.spend_each(1 + dispatched.examined);
+    if let Some(tracer) = &mut cx.tracer
+        && let Some(queue) = cx.state.queues.get(id)
+    {
+        let all = all_deliveries(&turn.events[before..], &dispatched.packets);
+        let spans = trace_deliveries(tracer, &cx.clients, queue, all, turn.now);
+        cx.state.work.spend_each(spans);
+    }
     if cx.settings.audit.message {
         cx.message_audit()
             .delivered(id, before, &dispatched.packets, turn);
-    }
-    if cx.tracer.is_some() {
-        trace_deliveries(
-            cx,
-            id,
-            &turn.events[before..],
-            &dispatched.packets,
-            turn.now,
-        );
     }
     let reported = cx.plugins.reports_deliveries();
     let reported = reported.then(|| deliveries(&turn.events[before..], &dispatched.packets));

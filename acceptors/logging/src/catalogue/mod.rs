@@ -90,7 +90,7 @@ pub mod security;
 pub mod server;
 pub(crate) mod sites;
 #[doc(hidden)]
-pub mod tracing;
+pub mod traces;
 #[doc(hidden)]
 pub mod web;
 
@@ -99,7 +99,7 @@ pub const SUBJECTS: &[Subject] = &[
     server::SUBJECT,
     configuration::SUBJECT,
     log_files::SUBJECT,
-    tracing::SUBJECT,
+    traces::SUBJECT,
     acceptors::SUBJECT,
     security::SUBJECT,
     web::SUBJECT,

@@ -2,14 +2,14 @@
 //! Starts the tracer, and passes sends and deliveries to it.
 
 use hind_model::command::Send;
-use hind_model::event::{Event, Refusal};
-use hind_model::id::{ConnectionId, QueueId, SessionId};
+use hind_model::event::{Delivery, Refusal};
+use hind_model::id::{ConnectionId, SessionId};
 use hind_model::time::Now;
 use hind_model::trace::{Peer, Sampler, Span};
 
 use super::Engine;
-use crate::context::Context;
-use crate::queue::dispatch::{Guarded, all_deliveries};
+use crate::id_map::IndexedMap;
+use crate::queue::Queue;
 use crate::routing::forwarded::has_headers;
 use crate::routing::target::is_management_request;
 use crate::session::Client;
@@ -66,23 +66,20 @@ impl Engine {
     }
 }
 
-/// Traces the deliveries of one dispatch.
-pub(super) fn trace_deliveries(
-    cx: &mut Context,
-    queue: QueueId,
-    events: &[(ConnectionId, Event)],
-    packets: &[Guarded],
+/// Traces the deliveries from a queue, and returns the number of new spans.
+pub(super) fn trace_deliveries<'a>(
+    tracer: &mut Tracer,
+    clients: &IndexedMap<ConnectionId, Box<Client>>,
+    queue: &Queue,
+    deliveries: impl Iterator<Item = (ConnectionId, &'a Delivery)>,
     now: Now,
-) {
-    let (Some(tracer), Some(queue)) = (&mut cx.tracer, cx.state.queues.get(queue)) else {
-        return;
-    };
-    let spans = tracer.finished.len();
-    for (to, delivery) in all_deliveries(events, packets) {
-        let to = || peer(cx.clients.get(to).map(Box::as_ref));
+) -> usize {
+    let before = tracer.finished.len();
+    for (to, delivery) in deliveries {
+        let to = || peer(clients.get(to).map(Box::as_ref));
         tracer.delivered(queue, (&delivery.message, delivery.attempts), to, now);
     }
-    cx.state.work.spend_each(tracer.finished.len() - spans);
+    tracer.finished.len() - before
 }
 
 fn peer(client: Option<&Client>) -> Peer {

@@ -20,7 +20,7 @@ const TIME_MAX: u64 = 600_000;
 
 /// How spans are exported by OTLP over HTTP.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Tracing {
+pub struct TraceExport {
     /// The URL to which spans are posted. It may contain a password.
     pub url: String,
     /// Further HTTP headers, which often hold a key.
@@ -40,15 +40,15 @@ pub struct Tracing {
     pub batch_size: usize,
 }
 
-impl fmt::Debug for Tracing {
+impl fmt::Debug for TraceExport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut fields = f.debug_struct("Tracing");
+        let mut fields = f.debug_struct("TraceExport");
         fields.field("url", &self.shown_url());
         fields.finish_non_exhaustive()
     }
 }
 
-impl Tracing {
+impl TraceExport {
     /// Reads the variables; `None` if they ask for no export. A fault is a warning, because a platform may set them for
     /// every process.
     pub(crate) fn read(
@@ -73,7 +73,7 @@ impl Tracing {
         let service = variables.get("OTEL_SERVICE_NAME");
         let service = service.map(|it| ("service.name".to_owned(), it.value));
         let attributes = variables.pairs(variables.get("OTEL_RESOURCE_ATTRIBUTES"));
-        let tracing = Self {
+        let export = Self {
             url,
             headers: variables.pairs(variables.exporter("HEADERS")),
             timeout: Duration::from_millis(timeout),
@@ -88,10 +88,10 @@ impl Tracing {
         };
         findings.effective.push(Effective {
             name: "tracing/endpoint".to_owned(),
-            value: tracing.shown_url(),
+            value: export.shown_url(),
             origin: Origin::Computed("the OTEL_* variables".to_owned()),
         });
-        Some(tracing)
+        Some(export)
     }
 
     /// The URL without its password and query, for logs.
@@ -295,7 +295,7 @@ mod tests {
     use super::*;
 
     /// Reads `NAME=VALUE` words, and returns the warnings too.
-    fn read(words: &str) -> (Option<Tracing>, Vec<String>) {
+    fn read(words: &str) -> (Option<TraceExport>, Vec<String>) {
         let lookup = |name: &str| {
             let mut all = words.split(' ').filter_map(|it| it.split_once('='));
             all.find(|(key, _)| *key == name)
@@ -307,7 +307,7 @@ mod tests {
             crate::load("broker.xml", &mut |_| Ok(text.to_owned()), &lookup).expect("valid");
         let notes = loaded.notes.into_iter().map(|it| it.text);
         let notes = notes.filter(|it| it.starts_with("the variable"));
-        (loaded.settings.tracing, notes.collect())
+        (loaded.settings.trace_export, notes.collect())
     }
 
     #[test]
@@ -345,8 +345,8 @@ mod tests {
                 1,
             ),
         ] {
-            let (tracing, notes) = read(&words);
-            assert_eq!(tracing.as_ref().map(|it| it.url.as_str()), url, "{words}");
+            let (export, notes) = read(&words);
+            assert_eq!(export.as_ref().map(|it| it.url.as_str()), url, "{words}");
             assert_eq!(notes.len(), warnings, "{words}: {notes:?}");
         }
     }
@@ -365,8 +365,8 @@ mod tests {
             "OTEL_TRACES_SAMPLER=xray",
             "OTEL_TRACES_SAMPLER=parentbased_traceidratio OTEL_TRACES_SAMPLER_ARG=NaN",
         ] {
-            let (tracing, notes) = read(&format!("OTEL_TRACES_EXPORTER=otlp {word}"));
-            assert_eq!((&tracing, notes.len()), (&clean, 1), "{word}");
+            let (export, notes) = read(&format!("OTEL_TRACES_EXPORTER=otlp {word}"));
+            assert_eq!((&export, notes.len()), (&clean, 1), "{word}");
             assert!(!notes[0].contains("secret"), "{notes:?}");
         }
     }
@@ -375,15 +375,15 @@ mod tests {
     fn lists_are_decoded_and_secrets_are_not_shown() {
         let words = "OTEL_EXPORTER_OTLP_ENDPOINT=https://ann:secret@c OTEL_EXPORTER_OTLP_HEADERS=Authorization=Basic%20secret=, \
             OTEL_TRACES_SAMPLER=TraceIdRatio OTEL_TRACES_SAMPLER_ARG=0.25";
-        let tracing = read(words).0.expect("it is on");
+        let export = read(words).0.expect("it is on");
         assert_eq!(
-            tracing.headers,
+            export.headers,
             [("Authorization".into(), "Basic secret=".into())]
         );
-        assert_eq!(tracing.sampler, Sampler::new(false, 0.25));
+        assert_eq!(export.sampler, Sampler::new(false, 0.25));
         assert_eq!(
-            format!("{tracing:?}"),
-            r#"Tracing { url: "https://c/v1/traces", .. }"#
+            format!("{export:?}"),
+            r#"TraceExport { url: "https://c/v1/traces", .. }"#
         );
     }
 }
