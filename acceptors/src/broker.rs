@@ -34,6 +34,7 @@ use hind_system::clock::Clock;
 use hind_system::signals::Signals;
 use hind_tracing::Exporter;
 use hind_web::status::Monitor;
+use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Runtime};
 use tokio::sync::{mpsc, watch};
@@ -99,6 +100,7 @@ impl Broker {
         log_start(&options);
         if options.signals {
             raise_descriptor_limit();
+            grow_descriptor_table();
         }
         let parking = Arc::new(Parking::new(options.workers));
         let runtime = runtime(&options, &parking)?;
@@ -203,6 +205,19 @@ fn raise_descriptor_limit() {
              or LimitNOFILE."
         ));
     }
+}
+
+/// Makes the kernel allocate its table for many descriptors now. It doubles the table on demand, and the worker whose `accept`
+/// causes that waits 10 to 30 ms for an RCU grace period.
+fn grow_descriptor_table() {
+    const DESCRIPTORS: u64 = 65_536;
+    let limit = getrlimit(Resource::Nofile).current;
+    let highest = limit
+        .map_or(DESCRIPTORS, |it| it.min(DESCRIPTORS))
+        .saturating_sub(1);
+    // On a thread, or the start would wait instead. After a failure the table grows on demand.
+    let grow = move || drop(fcntl_dupfd_cloexec(std::io::stderr(), highest as i32));
+    drop(std::thread::Builder::new().spawn(grow));
 }
 
 fn context(
