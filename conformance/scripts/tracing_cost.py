@@ -23,6 +23,15 @@ BATCH = 100
 RATIO = {"TRACES_SAMPLER": "parentbased_traceidratio", "TRACES_SAMPLER_ARG": 0.01, "BSP_SCHEDULE_DELAY": 5000}
 
 
+class Counting(Receiver):
+    """Decoding the spans would disturb the clients, which run in this process."""
+
+    count = 0
+
+    def take(self, body: bytes) -> None:
+        self.count += body.count(b"messaging.system")
+
+
 def batch(is_persistent: bool, has_context: bool) -> bytes:
     """With contexts, the producer samples the first message."""
     def frame(number: int) -> bytes:
@@ -62,7 +71,7 @@ def cost(broker: Broker, frames: bytes, batches: int) -> float:
 
 def compare(program: str, kind: type[Broker], unit: str, batches: int, rounds: int) -> None:
     with contextlib.ExitStack() as stack:
-        receiver = stack.enter_context(Receiver())
+        receiver = stack.enter_context(Counting())
         brokers = [kind(program, ["--no-autotune", "--no-web"], start_seconds=SECONDS) for _ in range(2)]
         for broker in brokers:
             stack.push(broker.__exit__)
@@ -74,9 +83,9 @@ def compare(program: str, kind: type[Broker], unit: str, batches: int, rounds: i
         for is_persistent in (False, True):
             for has_context in (True, False):
                 frames = batch(is_persistent, has_context)
-                receiver.spans.clear()
+                receiver.count = 0
                 runs = [[cost(it, frames, batches) for it in brokers] for _ in range(rounds + 1)][1:]
-                wait_until(lambda: len(receiver.spans) > 2 * batches * rounds, 60, "the spans")
+                wait_until(lambda: receiver.count > 2 * batches * rounds, 60, "the spans")
                 without, traced = (statistics.median(column) for column in zip(*runs, strict=True))
                 ratio = statistics.median(on / off for off, on in runs)
                 row("persistent" if is_persistent else "non-persistent", "the producer" if has_context else "the broker",
@@ -91,7 +100,7 @@ def main() -> None:
     if options.instructions:
         compare(options.hind, Counted, "Instructions", batches=256, rounds=1)
     else:
-        compare(options.hind, Broker, "ns of CPU", batches=512, rounds=21)
+        compare(options.hind, Broker, "ns of CPU", batches=256, rounds=31)
 
 
 if __name__ == "__main__":
