@@ -9,9 +9,9 @@ import argparse
 import contextlib
 import random
 import statistics
-from pathlib import Path
 
 from instructions import Counted, totals
+from measure.bystander import cpu_seconds
 from measure.report import header, row
 
 from support.broker import Broker, wait_until
@@ -54,19 +54,15 @@ def exchange(broker: Broker, frames: bytes, batches: int) -> None:
                 received += consumer.socket.recv(1 << 20).count(b"\0")
 
 
-def cpu_nanoseconds(broker: Broker) -> int:
-    return sum(int((it / "schedstat").read_text().split()[0]) for it in Path(f"/proc/{broker.process.pid}/task").iterdir())
-
-
 def cost(broker: Broker, frames: bytes, batches: int) -> float:
     """Instructions or nanoseconds per message."""
     if isinstance(broker, Counted):
         broker.control("--zero")
         exchange(broker, frames, batches)
         return totals(broker.dump())["Ir"] / (batches * BATCH)
-    before = cpu_nanoseconds(broker)
+    before = cpu_seconds(broker.process.pid)
     exchange(broker, frames, batches)
-    return (cpu_nanoseconds(broker) - before) / (batches * BATCH)
+    return (cpu_seconds(broker.process.pid) - before) * 1e9 / (batches * BATCH)
 
 
 def compare(program: str, kind: type[Broker], unit: str, batches: int, rounds: int) -> None:
