@@ -7,6 +7,7 @@ use crate::realms;
 use crate::variables::variable;
 use hind_acceptors::auth::kerberos;
 use hind_config::file_error::FileError;
+use hind_config::properties_file::PropertiesFile;
 use hind_config::security::kerberos::{Defaults, KerberosService};
 use hind_config::{BrokerProperties, Level, Settings};
 use std::fs;
@@ -64,7 +65,7 @@ fn read_defaults(instance: &Instance, remarks: &mut Vec<Remark>) -> Defaults {
         Vec::new()
     });
     let mut warnings = Vec::new();
-    let defaults = Defaults::parse(&String::from_utf8_lossy(&bytes), &mut warnings);
+    let defaults = Defaults::parse(&PropertiesFile::decode(&bytes), &mut warnings);
     remarks.extend(Remark::warnings(&path, &warnings));
     defaults
 }
