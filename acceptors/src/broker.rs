@@ -100,7 +100,6 @@ impl Broker {
         log_start(&options);
         if options.signals {
             raise_descriptor_limit();
-            grow_descriptor_table();
         }
         let parking = Arc::new(Parking::new(options.workers));
         let runtime = runtime(&options, &parking)?;
@@ -205,6 +204,7 @@ fn raise_descriptor_limit() {
              or LimitNOFILE."
         ));
     }
+    grow_descriptor_table();
 }
 
 /// Makes the kernel allocate its table for many descriptors now. It doubles the table on demand, and the worker whose `accept`
