@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Decodes the messages that a session receives, from a producer or from a bridge.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::BytesMut;
@@ -9,7 +10,7 @@ use hind_model::event::Refusal;
 use hind_model::message::properties::{
     CONNECTION_CLIENT_ID, MQTT_QOS, MQTT_RETAIN, ROUTING_TYPE, is_forwarding_header,
 };
-use hind_model::message::{Kind, Message, Published, Qos, Value};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Published, Qos, Value};
 use hind_model::protocol::{EmbeddedReader, Embedding, Utf8Validator};
 
 use super::embedded::{self, Beside};
@@ -174,9 +175,20 @@ pub(super) fn make_published(message: &mut Message) {
     if let Some(published) = publication(message)
         && !published.client_id.is_empty()
     {
-        message.published = Some(published);
         let implied = [MQTT_QOS, MQTT_RETAIN, CONNECTION_CLIENT_ID, ROUTING_TYPE];
-        message.properties = message.properties.without(&implied).finish();
+        // The publication also implies the copies of its MQTT 5.0 properties under the names of other protocols.
+        let copies = published.translated(&message.properties);
+        let copies =
+            BTreeSet::from_iter(copies.map(|(name, value)| (name, value.to_text().into_owned())));
+        let mut kept = PropertiesBuilder::with_capacity(message.properties.encoded().len());
+        for (name, value) in message.properties.iter() {
+            let is_copy =
+                !copies.is_empty() && copies.contains(&(name, value.to_text().into_owned()));
+            if !is_copy && !implied.contains(&name) {
+                kept.push(name, value);
+            }
+        }
+        (message.properties, message.published) = (kept.finish(), Some(published));
     }
 }
 
