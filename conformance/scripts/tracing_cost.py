@@ -94,7 +94,7 @@ def main() -> None:
     parser.add_argument("--instructions", action="store_true", help="counts instructions in user space with valgrind, instead of CPU time")
     options = parser.parse_args()
     if options.instructions:
-        compare(options.hind, Counted, "Instructions", batches=256, rounds=1)
+        compare(options.hind, Counted, "Instructions", batches=128, rounds=1)
     else:
         compare(options.hind, Broker, "ns of CPU", batches=256, rounds=31)
 
