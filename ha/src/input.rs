@@ -89,6 +89,9 @@ pub enum Input {
     Query(Box<QueryRequest>),
     /// A deadline may have passed.
     Time,
+    /// Turns `failover-on-shutdown` of a shared store on until the node restarts.
+    #[doc(hidden)]
+    FailoverOnShutdown,
 }
 
 /// How full the disk under the data directory is, in bytes.
@@ -107,7 +110,4 @@ pub enum Operation {
     Stop,
     /// Become active although the peer may hold newer messages.
     Force,
-    /// Override `failover-on-shutdown` of a shared store until the node restarts.
-    #[doc(hidden)]
-    FailoverOnShutdown(bool),
 }

@@ -243,8 +243,8 @@ impl Node {
                 }
                 None => self.decide(now, effects, Pair::force),
             },
-            Input::Operator(Operation::FailoverOnShutdown(fails_over)) => {
-                self.run_request(NodeRequest::FailOverOnShutdown(fails_over), now, effects)
+            Input::FailoverOnShutdown => {
+                self.run_request(NodeRequest::FailOverOnShutdown(true), now, effects)
             }
             Input::Store(event) => self.on_store_event(now, event, effects),
             Input::Peer(link, event) => self.peer(now, link, event, effects),
@@ -474,6 +474,7 @@ impl Node {
             Input::Start
             | Input::Disk(_)
             | Input::Operator(_)
+            | Input::FailoverOnShutdown
             | Input::Peer(..)
             | Input::Arbiter(..)
             | Input::Voters(_)

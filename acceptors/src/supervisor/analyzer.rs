@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use hind_config::broker::core::{CriticalAnalyzer, CriticalAnalyzerPolicy};
 use hind_connections::runtime::turn::Turn;
-use hind_ha::input::{Input, Operation};
+use hind_ha::input::Input;
 use hind_logging::catalogue::server;
 use hind_startup::disks::Disks;
 use tokio::sync::{mpsc, watch};
@@ -97,7 +97,7 @@ pub(crate) async fn fail_after_stall(
         Some(()) = stalls.recv() => {}
         ending = &mut supervisor => return ending,
     }
-    turn.submit(Input::Operator(Operation::FailoverOnShutdown(true)));
+    turn.submit(Input::FailoverOnShutdown);
     // The supervisor has the receiver until it ends.
     let _ = stop.send(());
     match supervisor.await {

@@ -207,7 +207,8 @@ impl ToyNode {
             | Input::Configuration(_)
             | Input::ClusteredConfiguration(_)
             | Input::SiteConfiguration(..)
-            | Input::Operator(Operation::Force | Operation::FailoverOnShutdown(_)) => {}
+            | Input::FailoverOnShutdown
+            | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {
                 assert!(self.connected.contains(&id), "{id} is not connected");
                 assert!(facts.remote.is_some() && facts.local.is_some(), "{facts:?}");

@@ -31,26 +31,6 @@ pub enum ScaleDownEvent {
         /// The messages that have no known destination, and stay here.
         kept: u64,
     },
-    /// The target does not take a queue, so the hand-over fails after the others have moved.
-    #[doc(hidden)]
-    LeftOut {
-        /// The queue.
-        queue: Arc<str>,
-        /// Its remaining messages.
-        messages: u64,
-        /// Why, and what to do.
-        reason: String,
-    },
-    /// An operator has made this broker forget a node.
-    #[doc(hidden)]
-    Forgotten {
-        /// The node.
-        node: Arc<str>,
-        /// The messages that were waiting for it.
-        moved: u64,
-        /// The copies that have gone to a dead-letter address.
-        dead_letters: u64,
-    },
     /// The hand-over has ended early. The other messages stay here.
     Failed {
         /// Why.
@@ -75,5 +55,25 @@ pub enum ScaleDownEvent {
         target: Arc<str>,
         /// Why.
         reason: String,
+    },
+    /// The target does not take a queue, so the hand-over fails after the others have moved.
+    #[doc(hidden)]
+    LeftOut {
+        /// The queue.
+        queue: Arc<str>,
+        /// Its remaining messages.
+        messages: u64,
+        /// Why, and what to do.
+        reason: String,
+    },
+    /// An operator has made this broker forget a node.
+    #[doc(hidden)]
+    Forgotten {
+        /// The node.
+        node: Arc<str>,
+        /// The messages that were waiting for it.
+        moved: u64,
+        /// The copies that have gone to a dead-letter address.
+        dead_letters: u64,
     },
 }

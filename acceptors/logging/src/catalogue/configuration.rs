@@ -24,6 +24,7 @@ subject! {
         meaning: "`log4j2.properties` has changed, but its appenders cannot be opened. The previous log settings stay \
             in force.",
         action: "Check the appenders' `fileName` and the permissions of the directory, then save the file again.";
+    #[doc(hidden)]
     DEFAULT_CREDENTIALS = HIND1105, Error,
         meaning: "The broker has a cluster connection, but only Artemis's default cluster credentials. It serves its own \
             clients, and exchanges no messages with other nodes.",

@@ -36,9 +36,10 @@ use super::line::{Level, Line};
 
 /// Defines a constant for each entry of a subject, and `SUBJECT`, which lists them.
 macro_rules! subject {
-    ($title:literal; $($name:ident = $id:ident, $level:ident, meaning: $meaning:literal $(, action: $action:literal)?;)+) => {
+    ($title:literal; $($(#[$attribute:meta])* $name:ident = $id:ident, $level:ident, meaning: $meaning:literal $(, action: $action:literal)?;)+) => {
         $(
             #[doc = $meaning]
+            $(#[$attribute])*
             pub const $name: super::Entry = super::Entry {
                 id: stringify!($id),
                 level: super::Level::$level,

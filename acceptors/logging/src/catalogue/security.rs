@@ -8,10 +8,12 @@ subject! {
         meaning: "The TLS handshake with a client failed, and its connection was closed.",
         action: "Check that the client uses TLS, that each side trusts the certificate of the other, and that they share \
             a protocol version and cipher suite.";
+    #[doc(hidden)]
     REVOCATION_UNDETERMINED = AMQ212081, Warn,
         meaning: "The revocation status of a peer's certificate cannot be determined. The peer is accepted, because \
             `crcOptions` has `SOFT_FAIL`.",
         action: "Check the OCSP responder that the line names, or set `ocspResponderURL` or `crlPath`.";
+    #[doc(hidden)]
     LOGINS_THROTTLED_AT_ACCEPTOR = HIND2130, Warn,
         meaning: "A client has sent too many wrong passwords. Its further logins are delayed, or refused without a check.",
         action: "Correct the password of the client that the line names, or block its address if it is guessing.";
@@ -38,23 +40,29 @@ subject! {
         meaning: "An acceptor lists a SCRAM mechanism, but its realm has no `SCRAMPropertiesLoginModule`, so SCRAM is not \
             offered.",
         action: "Add the module to the realm that `saslLoginConfigScope` names.";
+    #[doc(hidden)]
     TOKEN_REFUSED = HIND2120, Warn,
         meaning: "A client's token was refused. The line gives the reason, never the token. At most 10 lines a minute for each \
             security domain.",
         action: "Give the client a valid token, or correct the option that the line names. See \
             [Token logins](../guides/token-logins.md).";
+    #[doc(hidden)]
     KEYS_UNAVAILABLE = HIND2121, Warn,
         meaning: "The keys of an OpenID Connect provider cannot be fetched. Keys that were fetched earlier stay in force.",
         action: "Check the provider, and `provider` and `caCertificate` in `login.config`.";
+    #[doc(hidden)]
     PROVIDER_FAILED = HIND2122, Warn,
         meaning: "The Kubernetes API server or an HTTP login service gave no usable answer, so its module refused a login.",
         action: "Correct the cause that the line names.";
+    #[doc(hidden)]
     KERBEROS_REFUSED = HIND2140, Warn,
         meaning: "A client's Kerberos ticket was refused. The line gives the reason.",
         action: "Check the host name that the client uses, the keytab and the clocks.";
+    #[doc(hidden)]
     KEYTAB_UNUSABLE = HIND2141, Warn,
         meaning: "A keytab cannot be read, or has no AES key of the service. The previous keys, if any, stay in force.",
         action: "Correct the file. It is read again at the next login.";
+    #[doc(hidden)]
     GSSAPI_UNAVAILABLE = HIND2142, Warn,
         meaning: "An acceptor lists GSSAPI, but no Kerberos service was loaded for it, so GSSAPI is not offered.",
         action: "Enable security, add the entry that the line names to `login.config`, and restart the broker.";
