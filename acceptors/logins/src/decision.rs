@@ -54,7 +54,7 @@ pub(crate) fn decide(
     if let Some(pending) = pending {
         return Err(pending);
     }
-    // Nobody becomes a guest because a token was bad or a provider was down.
+    // No client becomes a guest because its token was bad or a provider was down.
     let outcome = match is_refused_by_provider && !is_identified {
         true => Outcome::Refused(Reason::WrongPassword),
         false => outcome,

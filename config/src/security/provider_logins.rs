@@ -224,7 +224,7 @@ impl Options<'_> {
         if !provider.uses_tls() && !is_local {
             self.warn(
                 name,
-                "does not use TLS, so whoever can change the traffic can log in as any user. Use an https:// URL",
+                "does not use TLS, so an attacker who can change the traffic can log in as any user. Use an https:// URL",
             );
         }
         Some(provider)
