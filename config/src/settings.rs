@@ -6,6 +6,7 @@ use std::time::Duration;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::address::stamps::Stamps;
+use hind_model::history::settings::{HistoryOverrides, JournalRetention};
 use hind_model::security::rates::RateSettings;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
@@ -130,6 +131,8 @@ pub struct Settings {
     pub(crate) plugins: BrokerPlugins,
     /// The part of `address_settings` that Artemis does not have.
     pub(crate) stamps: Vec<(String, Stamps)>,
+    pub(crate) histories: Vec<(String, HistoryOverrides)>,
+    pub(crate) retention: Option<JournalRetention>,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
     effective: Vec<Effective>,
@@ -244,6 +247,8 @@ pub(crate) fn read(
         colocation: Colocation::None,
         plugins,
         stamps: address_settings::stamps(core),
+        histories: crate::broker::history::matches(core),
+        retention: crate::broker::history::retention(core),
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,
         effective: Vec::new(),

@@ -65,6 +65,8 @@ use crate::delivery::consumer::{close_consumer, make_exclusive};
 use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
 use crate::flow_control::FlowControl;
 use crate::gate::{Gate, Held};
+use crate::history::names::resolve_alias;
+use crate::history::retention::Retention;
 use crate::large_message::{LargeMessages, delete_large, find_large_files};
 use crate::management::Management;
 use crate::management::facts::NodeRequest;
@@ -114,6 +116,7 @@ pub struct Engine {
     routing: RoutingState,
     pages: PageStore,
     depager: Depager,
+    retention: Retention,
     flow: FlowControl,
     purges: Purges,
     cluster: Cluster,
@@ -157,6 +160,7 @@ impl Engine {
             cx: Context::new(settings, seed),
             pages: PageStore::default(),
             depager: Depager::default(),
+            retention: Retention::default(),
             flow: FlowControl::default(),
             purges: Purges::default(),
             deployment: Deployment::default(),
@@ -267,7 +271,10 @@ impl Engine {
         }
     }
 
-    fn execute(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
+    fn execute(&mut self, from: ConnectionId, mut command: Command, turn: &mut Turn<'_>) {
+        if self.cx.settings.address_settings.has_history() {
+            resolve_alias(&self.cx, &mut command);
+        }
         let before = self.cx.state.work.done();
         self.cx.spend(1);
         self.cx.mirrors.holds.unclaimed = None;

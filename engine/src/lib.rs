@@ -17,6 +17,7 @@ pub mod engine;
 mod failure;
 pub mod flow_control;
 pub mod gate;
+mod history;
 mod id_map;
 mod incident;
 pub mod large_message;

@@ -2,6 +2,8 @@
 //! Events for the broker's log. The engine does no I/O, so the host turns notices into log lines.
 
 pub mod bridge;
+#[doc(hidden)]
+pub mod history;
 pub mod scale_down;
 #[doc(hidden)]
 pub mod site;
@@ -302,6 +304,9 @@ pub enum Notice {
         /// As Artemis writes a UUID.
         node_id: String,
     },
+    /// An event of a history.
+    #[doc(hidden)]
+    History(Box<history::HistoryEvent>),
 }
 
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.

@@ -21,7 +21,8 @@ use crate::settings::ClusteredSettings;
 use crate::state::{Queues, State};
 use crate::storage::Position;
 use crate::storage::record::{
-    DuplicateIdRecord, MessageRecord, PagePlace, PagedRecord, Record, Route,
+    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, MessageRecord,
+    PagePlace, PagedRecord, Record, Route,
 };
 use crate::tracer::Tracer;
 use crate::turn::{Turn, Unit};
@@ -42,6 +43,8 @@ pub(crate) struct Routed {
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
     pub duplicate: Option<SeenId>,
+    /// Its place in the history of its address.
+    pub history: Option<Box<HistoryPlace>>,
     /// The copies made by diverts, those for other nodes, and the events for mirrors.
     pub diverted: Vec<Routed>,
 }
@@ -162,6 +165,7 @@ impl Routed {
             paged: Vec::new(),
             scheduled: 0,
             duplicate: None,
+            history: None,
             diverted: Vec::new(),
         }
     }
@@ -186,6 +190,7 @@ impl Routed {
             volatile: chosen.volatile,
             scheduled,
             duplicate: None,
+            history: None,
             diverted: Vec::new(),
         })
     }
@@ -199,6 +204,17 @@ impl Routed {
             message: self.message.clone(),
             routes: self.routes(queues),
         };
+        if let Some(at) = self.history.as_deref().copied() {
+            let content =
+                match self.logged.is_empty() && self.paged.iter().all(|it| it.logged.is_empty()) {
+                    true => EntryContent::Own(record(&[])),
+                    false => EntryContent::Next(self.message.id),
+                };
+            unit.push(Record::History(HistoryRecord::Entry(HistoryEntry {
+                at,
+                content,
+            })));
+        }
         if !self.logged.is_empty() {
             unit.push(Record::Message(record(&self.logged)));
         }
@@ -242,6 +258,20 @@ impl Routed {
         }
         Arc::make_mut(&mut sent).id = self.message.id;
         sent
+    }
+
+    /// The dead-lettered copy of a message that has reached no queue, with the original's duplicate id and history entry.
+    pub fn replaced_by(mut self, mut dead: Self) -> Self {
+        dead.duplicate = self.duplicate.take();
+        if self.has_history() {
+            dead.diverted.push(self);
+        }
+        dead
+    }
+
+    /// Whether it or a copy has an offset in a history. Its records must then be committed, or the history would have a gap.
+    pub fn has_history(&self) -> bool {
+        self.history.is_some() || self.diverted.iter().any(Self::has_history)
     }
 
     /// Whether any queue takes it.
@@ -409,6 +439,7 @@ pub(crate) fn route_onto(
         volatile: chosen.volatile,
         scheduled,
         diverted: Vec::new(),
+        history: None,
     }
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod deleted_backlog;
 mod digest;
 pub mod duplicate_id_cache;
 mod files;
+mod histories;
 mod logged;
 mod lost_bindings;
 mod memory;
@@ -27,6 +28,7 @@ use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::site::mirror::is_mirror_queue;
 
+use crate::address::histories::Histories;
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
@@ -95,6 +97,9 @@ with_released_fields! {
         pub large: References,
         /// Pages.
         pub pages: Pages,
+        /// Histories.
+        #[doc(hidden)]
+        pub histories: Histories,
         /// Client sessions.
         pub client_sessions: ClientSessions,
         /// The bindings of other nodes that must be known right after a start.
@@ -141,6 +146,7 @@ impl State {
             arriving: OrderedMap::new(),
             large: References::default(),
             pages: Pages::default(),
+            histories: Histories::default(),
             retained: Retained::new(settings.wildcard),
             client_sessions: ClientSessions::default(),
             prepared: PreparedBranches::default(),
@@ -270,6 +276,7 @@ impl State {
             | Record::RemoteBinding(_)
             | Record::RemoteBindingRemoved(_) => self.apply_to_cluster(record, live),
             Record::SettingRemoved(id) => self.apply_setting_removed(*id, live),
+            Record::History(record) => self.apply_history(record, live),
             Record::Merged(record) => self.merged = Some(*record),
             Record::PacketAcknowledged { flight, .. } => {
                 self.apply_acknowledge(flight.queue, flight.message, live);
@@ -344,6 +351,7 @@ impl State {
                 let ids = record.message.message.id.0.max(record.place.page.0);
                 self.highest_id = self.highest_id.max(ids);
                 self.pages.apply_paged(record);
+                (self.histories).apply_message(&record.message.message, &mut self.pages);
             }
             Record::Page(record) => {
                 self.highest_id = self.highest_id.max(record.id.0);
@@ -388,6 +396,7 @@ impl State {
 
     fn apply_message(&mut self, record: &MessageRecord, live: &mut Liveness) {
         let id = record.message.id;
+        (self.histories).apply_message(&record.message, &mut self.pages);
         let at_once = match self.arriving.contains_key(&id) {
             true => &[],
             false => record.routes.as_slice(),
@@ -511,6 +520,7 @@ impl State {
             }
         }
         self.client_sessions.forget_strays(live);
+        self.histories.remove_unnamed(&mut self.pages, live);
         self.remove_orphan_branches(live);
         let addresses = &self.addresses;
         self.duplicates.retain(
@@ -540,7 +550,8 @@ impl State {
             Key::Address(id) => Record::Address(self.addresses.get(*id)?.record.clone()),
             Key::Queue(id) => Record::Queue(self.queues.get(*id)?.record().clone()),
             Key::IdCounter => Record::IdCounter(self.id_counter),
-            Key::Page(id) => Record::Page(self.page_record(*id)?),
+            Key::Page(id) => self.sealed_page_record(*id)?,
+            Key::History(id) => Record::History(self.histories.record(*id)?),
             Key::OpenPage(_) => return None,
             Key::Retained(id) => Record::Retained(self.retained.record(*id)?),
             Key::ClientSession(id) => Record::ClientSession(self.client_sessions.record(*id)?),
@@ -623,6 +634,7 @@ impl State {
         }
         self.check_large();
         self.pages.check();
+        self.histories.check(&self.pages);
         self.retained.check();
         self.client_sessions.check();
         self.prepared.check();

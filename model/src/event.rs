@@ -294,6 +294,15 @@ pub enum Refusal {
     Stopping,
     /// The disk failed; the broker stops.
     StorageFailure,
+    /// The options of a stream consumer are invalid; holds the reason.
+    #[doc(hidden)]
+    InvalidStream(String),
+    /// A stream consumer names an address that keeps no history.
+    #[doc(hidden)]
+    NoHistory(Arc<str>),
+    /// Another stream consumer of the address has this name.
+    #[doc(hidden)]
+    StreamConsumerInUse(Arc<str>),
 }
 
 impl fmt::Display for Refusal {
@@ -391,6 +400,12 @@ impl fmt::Display for Refusal {
             Self::TransactionOpen => f.write_str("a transaction with this id is already open"),
             Self::Unknown(what) => write!(f, "no such {what}"),
             Self::LimitReached(limit) => write!(f, "limit reached: {limit}"),
+            Self::InvalidStream(why) => write!(f, "Invalid stream option: {why}"),
+            Self::NoHistory(address) => write!(
+                f,
+                "Address {address} keeps no history, so it cannot be read as a stream; set history-enabled for it"
+            ),
+            Self::StreamConsumerInUse(name) => write!(f, "Stream consumer {name} is in use"),
             Self::Stopping => f.write_str("the broker is stopping"),
             Self::StorageFailure => f.write_str("the broker's storage has failed"),
         }

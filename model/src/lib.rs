@@ -11,6 +11,8 @@ pub mod command;
 mod compat;
 pub mod event;
 pub mod ha;
+#[doc(hidden)]
+pub mod history;
 pub mod id;
 pub mod json;
 pub mod management;

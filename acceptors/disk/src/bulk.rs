@@ -2,8 +2,8 @@
 //! Page files and the bodies of large messages. They have a thread of their own, so that syncing a page of 10 MiB or
 //! deleting a body of 2 GiB never delays a sync of the journal.
 //!
-//! Names: `hind-page-<n>.hpg` in the paging directory, `hind-large-<n>.hlm` in the one of large messages; a file that was
-//! set aside has `.damaged` behind its name; one that waits to be used for another page is `hind-idle-<n>.tmp`, and one
+//! Names: `hind-page-<n>.hpg` and `hind-history-<n>.hpg` in the paging directory, `hind-large-<n>.hlm` in the one of large
+//! messages; a file that was set aside has `.damaged` behind its name; one that waits to be used for another page is `hind-idle-<n>.tmp`, and one
 //! that is deleted bit by bit `hind-doomed-<n>.tmp`.
 
 use std::io;

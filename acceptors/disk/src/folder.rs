@@ -10,6 +10,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use hind_engine::storage;
+use hind_engine::storage::file::{FIRST_HISTORY_PAGE, HISTORY_PREFIX, is_history};
+use hind_model::id::PageId;
 
 use crate::page_cache;
 
@@ -186,7 +189,10 @@ impl Folder {
         let path = self.file_path(number);
         let gone = fs::metadata(&path).and_then(|meta| match meta.len() {
             _ if is_linked(&path) => fs::remove_file(&path),
-            length if self.idle.has_room(length) => self.idle.give(&path, length),
+            // What retention deletes must leave the disk.
+            length if self.idle.has_room(length) && !is_history(PageId(number)) => {
+                self.idle.give(&path, length)
+            }
             length => self.deleted.give(&path, length),
         });
         match gone {
@@ -290,8 +296,11 @@ impl Folder {
     /// The number in the name of one of the folder's files.
     fn number(&self, name: &str) -> Option<u64> {
         let name = name.strip_suffix(ASIDE).unwrap_or(name);
-        let number = name.strip_prefix(self.prefix)?;
-        number.strip_suffix(self.suffix)?.parse().ok()
+        let name = name.strip_suffix(self.suffix)?;
+        match name.strip_prefix(HISTORY_PREFIX) {
+            Some(number) => FIRST_HISTORY_PAGE.0.checked_add(number.parse().ok()?),
+            None => name.strip_prefix(self.prefix)?.parse().ok(),
+        }
     }
 
     /// An empty file, old content gone.
@@ -377,13 +386,18 @@ impl Folder {
     }
 
     fn file_path(&self, number: u64) -> PathBuf {
-        self.path
-            .join(format!("{}{number}{}", self.prefix, self.suffix))
+        self.path.join(self.file_name(number))
+    }
+
+    fn file_name(&self, number: u64) -> String {
+        match is_history(PageId(number)) {
+            true => storage::file::File::Page(PageId(number)).name(),
+            false => format!("{}{number}{}", self.prefix, self.suffix),
+        }
     }
 
     fn aside_path(&self, number: u64) -> PathBuf {
-        self.path
-            .join(format!("{}{number}{}{ASIDE}", self.prefix, self.suffix))
+        self.path.join(self.file_name(number) + ASIDE)
     }
 }
 

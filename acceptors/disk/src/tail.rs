@@ -81,10 +81,11 @@ impl Disk {
                     copy(&self.path.join(name), &aside.join(name))?;
                 }
             }
-            link_all(&self.paging, "hind-page-", &aside.join("paging"))?;
+            let pages = ["hind-page-", hind_engine::storage::file::HISTORY_PREFIX];
+            link_all(&self.paging, &pages, &aside.join("paging"))?;
             link_all(
                 &self.large_messages,
-                "hind-large-",
+                &["hind-large-"],
                 &aside.join("large-messages"),
             )
         });
@@ -152,14 +153,15 @@ fn link(from: &Path, to: &Path) -> Result<(), Fault> {
 }
 
 /// Links the files of a directory whose names begin with `prefix` into a new one, if there are any.
-fn link_all(from: &Path, prefix: &str, to: &Path) -> Result<(), Fault> {
+fn link_all(from: &Path, prefixes: &[&str], to: &Path) -> Result<(), Fault> {
     let entries = match fs::read_dir(from) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries.during("list", from)?,
     };
     let names: io::Result<Vec<PathBuf>> = entries.map(|it| Ok(it?.file_name().into())).collect();
     let mut names = names.during("list", from)?;
-    names.retain(|name| name.to_str().is_some_and(|it| it.starts_with(prefix)));
+    let is_wanted = |name: &str| prefixes.iter().any(|it| name.starts_with(it));
+    names.retain(|name| name.to_str().is_some_and(is_wanted));
     if names.is_empty() {
         return Ok(());
     }

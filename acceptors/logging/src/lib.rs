@@ -7,6 +7,7 @@ pub mod catalogue;
 pub(crate) mod cluster_lines;
 mod compat;
 pub mod escape;
+mod history_lines;
 mod integrity_lines;
 pub mod limit_lines;
 pub mod line;

@@ -116,17 +116,10 @@ fn refuse_unsupported(arguments: &Arguments) -> Outcome {
 /// Prints notes on options that were written but have no effect yet.
 fn notes(plan: &Plan<'_>) {
     let arguments = plan.arguments;
-    let retention = arguments
-        .journal
-        .journal_retention
-        .is_some_and(|days| days > 0);
-    let later = [
-        (retention, "journal retention"),
-        (
-            arguments.login.security_manager == LoginCheck::Basic,
-            "the basic security manager",
-        ),
-    ];
+    let later = [(
+        arguments.login.security_manager == LoginCheck::Basic,
+        "the basic security manager",
+    )];
     for (_, what) in later.iter().filter(|(asked, _)| *asked) {
         eprintln!(
             "Note: {what} is written to the configuration, but this version does not support it yet; `check config` \

@@ -19,6 +19,7 @@ pub(crate) mod dns_groups;
 pub(crate) mod federations;
 pub(crate) mod forwarding;
 pub(crate) mod ha_policy;
+pub(crate) mod history;
 mod jgroups;
 pub(crate) mod jms;
 pub mod jmx;

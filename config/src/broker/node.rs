@@ -58,6 +58,10 @@ impl Settings {
         for (pattern, stamps) in &self.stamps {
             address_settings.put_stamps(pattern, *stamps);
         }
+        for (pattern, history) in &self.histories {
+            address_settings.put_history(pattern, *history);
+        }
+        address_settings.set_retention(self.retention);
         EngineSettings {
             addresses: self
                 .addresses

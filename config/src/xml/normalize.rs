@@ -27,7 +27,7 @@ const PROTECTIVE: [&str; 10] = [
 /// Numbers that Artemis validates by its schema and never reads, so that an empty element passes.
 const UNREAD: [&str; 2] = ["failback-delay", "message-expiry-thread-priority"];
 
-/// Unsupported features, each with its parent below `<core>` and the switch without which it does nothing.
+/// Features, each with its parent below `<core>` and the switch without which it does nothing.
 const SWITCHED: [(Option<&str>, &str, &str); 3] = [
     (None, "journal-retention-directory", "persistence-enabled"),
     (Some("store"), "database-store", "persistence-enabled"),

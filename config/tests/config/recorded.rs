@@ -167,13 +167,7 @@ fn a_created_network_check_is_one_that_works_here() {
 
 #[test]
 fn what_would_weaken_the_operators_meaning_is_refused_at_its_line() {
-    let table: [(_, &[(u32, &str)]); 2] = [
-        (
-            created!("retention"),
-            &[(56, "journal-retention-directory")],
-        ),
-        (created!("jdbc"), &[(32, "database-store")]),
-    ];
+    let table: [(_, &[(u32, &str)]); 1] = [(created!("jdbc"), &[(32, "database-store")])];
     for ((name, text), expected) in table {
         let errors = read(name, text).expect_err(name);
         assert_eq!(places(&errors), expected, "{name}: {errors:?}");

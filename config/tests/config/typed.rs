@@ -374,7 +374,6 @@ fn all_errors_come_at_once_and_read_as_one_line_each() {
 fn what_would_weaken_the_operators_meaning_refuses_to_start() {
     let refused = [
         "<lock-coordinators><lock-coordinator name=\"a\"><class-name>c</class-name></lock-coordinator></lock-coordinators>",
-        "<journal-retention-directory>r</journal-retention-directory>",
         "<management-message-rbac>true</management-message-rbac><view-permission-method-match-pattern>^[gG]et.*$</view-permission-method-match-pattern>",
         "<remoting-incoming-interceptors><class-name>c</class-name></remoting-incoming-interceptors>",
         "<store><database-store/></store>",

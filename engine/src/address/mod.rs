@@ -3,6 +3,9 @@
 
 pub mod divert;
 pub mod full_policy;
+#[doc(hidden)]
+pub mod histories;
+pub(crate) mod history_part;
 pub mod ledger;
 pub(crate) mod origins;
 pub mod page;

@@ -8,6 +8,7 @@ use hind_model::id::{AddressId, LargeId, MessageId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
+use super::history_part::HistoryPart;
 use super::origins::Origins;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::{Mark, MessageRecord, PageRecord, Route, Share};
@@ -73,6 +74,10 @@ pub struct Page {
     pub held: BTreeSet<u32>,
     /// The connections that sent the messages.
     pub(crate) origins: Origins,
+    /// Set for a page of a history, which has no address and no shares.
+    pub(crate) history: Option<Box<HistoryPart>>,
+    /// Whether its history has assigned indices in this turn.
+    pub(crate) has_new_entries: bool,
 }
 
 impl Page {
@@ -96,6 +101,8 @@ impl Page {
             large: BTreeMap::new(),
             held: BTreeSet::new(),
             origins: Origins::default(),
+            history: None,
+            has_new_entries: false,
         }
     }
 
@@ -159,7 +166,7 @@ impl Page {
             .shares
             .iter()
             .any(|(_, share)| !share.pending.is_empty());
-        !left && self.reserved == 0
+        !left && self.reserved == 0 && self.history.is_none()
     }
 
     /// Adds a message, or more routes of a known one. Returns the queues for which it is newly pending.

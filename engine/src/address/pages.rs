@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The pages of all addresses, with the messages that are pending in each for each queue.
 
+mod history;
 #[cfg(test)]
 mod tests;
 
@@ -12,6 +13,7 @@ use hind_model::message::Message;
 
 use crate::body_references::References;
 use crate::storage::Liveness;
+use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::record::{
     Key, Mark, MessageRecord, PagePlace, PageRecord, PagedRecord, Route, Share,
 };
@@ -77,19 +79,21 @@ impl Pages {
         self.by_id.get_mut(&id)
     }
 
-    /// All pages, oldest first.
+    /// All pages of queues, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = (PageId, &Page)> {
-        self.by_id.iter().map(|(id, page)| (*id, page))
+        self.by_id
+            .range(..FIRST_HISTORY_PAGE)
+            .map(|(id, page)| (*id, page))
     }
 
-    /// The number of pages.
+    /// The number of pages of queues.
     pub fn len(&self) -> usize {
-        self.by_id.len()
+        self.by_address.values().map(|of| of.pages.len()).sum()
     }
 
-    /// Whether there is no page.
+    /// Whether queues have no page.
     pub fn is_empty(&self) -> bool {
-        self.by_id.is_empty()
+        self.by_address.is_empty()
     }
 
     /// The pages of an address.
@@ -325,9 +329,13 @@ impl Pages {
     }
 
     fn drop_if_done(&mut self, id: PageId, live: &mut Liveness) {
-        if !self.by_id.get(&id).is_some_and(Page::is_done) {
-            return;
+        if self.by_id.get(&id).is_some_and(Page::is_done) {
+            self.drop_page(id, live);
         }
+    }
+
+    /// Removes a page, and has its file deleted.
+    pub(super) fn drop_page(&mut self, id: PageId, live: &mut Liveness) {
         let Some(mut page) = self.by_id.remove(&id) else {
             return;
         };
@@ -362,6 +370,9 @@ impl Pages {
             let sum: u64 = in_memory.map(|one| one.record.message.size()).sum();
             assert_eq!(sum, page.unwritten_bytes, "page {id}: bytes in memory");
             unwritten += sum;
+            if page.history.is_some() {
+                continue;
+            }
             let of = left.entry(page.address).or_default();
             for (queue, count) in page.pending_counts() {
                 *of.entry(queue).or_default() += count;

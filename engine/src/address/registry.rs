@@ -10,6 +10,7 @@ use hind_model::address::settings::{AddressFullPolicy, AddressSettings};
 use hind_model::id::{AddressId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 
+use super::histories::HistoryLink;
 use super::ledger::Ledger;
 use super::paging::Paging;
 use super::wildcard::AddressTree;
@@ -64,6 +65,8 @@ pub struct Address {
     pub(crate) holders: Option<Box<IdMap<MessageId, u32>>>,
     /// Whether it pages, and into which page.
     pub paging: Paging,
+    /// Whether its messages are added to a history.
+    pub(crate) history: HistoryLink,
     /// Limits the rate of the warning that its producers are blocked.
     pub(crate) blocked: RateLimitedCondition,
 }
@@ -220,6 +223,7 @@ impl Addresses {
             large_bytes: 0,
             holders: None,
             paging: Paging::default(),
+            history: HistoryLink::Unknown,
             blocked: RateLimitedCondition::default(),
         };
         self.by_id.insert(id, address);

@@ -3,7 +3,7 @@
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::command::{ConsumerOpen, Outcome, Subscription};
+use hind_model::command::{ConsumerOpen, Outcome, Settling, Subscription};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use hind_model::selector::Selector;
@@ -129,17 +129,20 @@ impl Consumers {
         let Some(queue) = cx.state.queues.get_mut(queue_id) else {
             return;
         };
-        let is_shared = queue.is_shared();
+        let (is_shared, is_stream) = (queue.is_shared(), queue.is_stream());
         let Some(consumer) = queue.consumer_mut(key) else {
             return;
         };
-        consumer.settling = open.settling;
+        consumer.settling = match is_stream && open.browse {
+            true => Settling::BySending,
+            false => open.settling,
+        };
         consumer.client_session = session;
         consumer.subscription = subscription;
         if session.is_some() && !is_shared {
             queue.exclude_publisher(client_id.filter(|_| open.no_local));
         }
-        if open.retained {
+        if open.retained && !is_stream {
             let pattern = open.address.clone();
             self.copies.begin(queue_id, pattern, subscription);
         }
@@ -168,20 +171,32 @@ impl Consumers {
         let stopped = session.is_some_and(|session| session.stopped);
         let selector = Selector::parse(&open.selector)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let queue_id = find_source(router, from, open, turn)?;
+        let is_stream = router.cx.state.stream_in(&open.address);
+        let (queue_id, selector) = match is_stream {
+            Some(name) => {
+                let filter = (selector, role_filter(router.cx, from, open, None));
+                let parts = (&mut *router.cx, &mut *router.pages);
+                (
+                    self.streams.open(parts, (from, open), name, filter, turn)?,
+                    None,
+                )
+            }
+            None => (find_source(router, from, open, turn)?, selector),
+        };
+        let is_stream = is_stream.is_some();
         let has_client_session = router.cx.client_session_of(from);
         let queue = router.cx.state.queues.get(queue_id);
         let own_subscription =
             queue.is_some_and(|queue| *queue.record().filter == *filter_for(router.cx, from, open));
         let selector = selector.filter(|_| !own_subscription);
-        let roles = role_filter(router.cx, from, open, selector.as_ref());
+        let roles = role_filter(router.cx, from, open, selector.as_ref()).filter(|_| !is_stream);
         let queue = router.cx.state.queues.get_mut(queue_id);
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
         // A browser of its own subscription consumes instead, or the messages would stay there forever.
         let is_subscription = open.subscription != Subscription::Existing
             && queue.routing() == RoutingType::Multicast
             && split_fqqn(&open.address).1.is_none();
-        if open.browse && !is_subscription {
+        if open.browse && !is_subscription && !is_stream {
             let browser = Browser::new(open, selector, roles);
             queue.open_browser((from, id), browser);
             if let Some(client) = router.cx.clients.get_mut(from) {
@@ -198,7 +213,8 @@ impl Consumers {
             return Err(Refusal::MaxConsumers(queue.name().clone()));
         }
         // An MQTT session's own messages are kept out of its queue instead, where they would stay forever.
-        let no_local = open.no_local && (has_client_session.is_none() || queue.is_shared());
+        let no_local =
+            open.no_local && !is_stream && (has_client_session.is_none() || queue.is_shared());
         let mut consumer =
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
         consumer.roles = roles;
@@ -215,6 +231,9 @@ impl Consumers {
         router
             .cx
             .log_consumer((from, id), queue_id, Change::Opened, turn);
+        if is_stream {
+            return Ok(queue_id);
+        }
         if !router.cx.is_core_bridge(from) {
             router.notify_of_consumer((from, id), queue_id, None, turn);
         }
@@ -285,9 +304,14 @@ pub(crate) fn close_consumer(
     let Some(mut consumer) = queue.close_consumer(key) else {
         return;
     };
+    let is_stream = queue.is_stream();
     let is_bridge = router.cx.count_forwarded(key.0, &consumer);
     let unsettled = consumer.unsettled.drain();
-    if !router.cx.is_core_bridge(key.0) {
+    if is_stream && consumer.client_session.is_some() {
+        // Its packets in flight would otherwise count as acknowledgements in a transaction.
+        return router.delete_queue(Some(key.0), queue_id, turn);
+    }
+    if !is_stream && !router.cx.is_core_bridge(key.0) {
         router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
     }
     let outcome = if failed && !is_bridge && !router.cx.serves_site(key.0, consumer.session) {
@@ -322,12 +346,15 @@ pub(crate) fn leave_queue(
     };
     let last = queue.has_no_consumers();
     let (temporary, purge) = (queue.is_temporary(), queue.options().purge_on_no_consumers);
-    let name = queue.name().clone();
+    let (name, has_ended) = (
+        queue.name().clone(),
+        queue.has_ended_stream(unsettled.len()),
+    );
     if last {
         queue.note_unused(turn.now.wall);
     }
     let shared = router.cx.state.client_sessions.sharing(&name);
-    if last && temporary && shared == 0 {
+    if last && temporary && shared == 0 || has_ended {
         router.delete_queue(from, queue_id, turn);
         return;
     }

@@ -121,7 +121,8 @@ fn awaits_more(cx: &Context, key: ConsumerKey, wall: u64) -> bool {
     }
     let consumer = queue.consumers().get(&key);
     let can_receive = consumer.is_some_and(|consumer| consumer.can_receive());
-    can_receive && (cx.dirty.contains(&id) || is_depaging(cx, id, wall))
+    let is_loading = queue.stream().is_some_and(|it| it.is_loading);
+    can_receive && (cx.dirty.contains(&id) || is_loading || is_depaging(cx, id, wall))
 }
 
 /// Stops or starts delivery to a session's present and future consumers. As in Artemis, browsers are not stopped.

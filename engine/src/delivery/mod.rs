@@ -16,6 +16,7 @@ use hind_model::id::Ticket;
 use hind_model::time::Instant;
 
 use crate::consumer_key::ConsumerKey;
+use crate::history::streams::Streams;
 use browse::Browsing;
 use retained_copies::Copies;
 use slow_consumer::SlowChecks;
@@ -28,6 +29,7 @@ pub(crate) struct Consumers {
     browsing: Browsing,
     slow_checks: SlowChecks,
     copies: Copies,
+    pub streams: Streams,
 }
 
 impl Consumers {

@@ -14,7 +14,7 @@ use hind_model::trace::Settlement;
 use crate::context::Context;
 use crate::incident::{DeadReason, Incident, REDELIVERIES};
 use crate::notice::Notice;
-use crate::queue_operation::remove::remove_message;
+use crate::queue_operation::remove::{remove_message, remove_messages};
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
@@ -206,6 +206,19 @@ fn move_undelivered(
         turn.now.wall,
     );
     let queue = router.cx.state.queues.get(queue_id)?;
+    if queue.is_stream() {
+        // The message stays in its history, so it needs no copy.
+        remove_messages(
+            router.cx,
+            from,
+            queue_id,
+            &[message],
+            cause.departure(),
+            false,
+            turn,
+        );
+        return None;
+    }
     let entry = queue.entry(message)?;
     let (original, from_address) = (entry.message.clone(), queue.address_name().clone());
     let settings = undelivered_settings(router.cx, queue, &original, cause);
@@ -267,6 +280,13 @@ fn undelivered_copy(
 
 fn settings_of_queue(state: &State, queue: QueueId) -> Option<Arc<AddressSettings>> {
     let queue = state.queues.get(queue)?;
+    if queue.is_stream() {
+        // Redelivery at once and without limit, so that a stream keeps its order and has no gap.
+        return Some(Arc::new(AddressSettings {
+            max_delivery_attempts: None,
+            ..AddressSettings::default()
+        }));
+    }
     Some(state.addresses.get(queue.address_id())?.settings.clone())
 }
 

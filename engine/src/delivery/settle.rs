@@ -134,7 +134,8 @@ pub(crate) fn decline_delivery(
     let client = cx.clients.get(from);
     let queue = client.and_then(|client| client.consumers.get(&id));
     let queue = queue.and_then(|queue| cx.state.queues.get_mut(*queue));
-    if let Some(queue) = queue {
+    // A stream has no other consumer that could take the message.
+    if let Some(queue) = queue.filter(|it| !it.is_stream()) {
         queue.decline((from, id), delivery);
     }
 }

@@ -143,6 +143,7 @@ impl Engine {
     pub fn set_pair_level(&mut self, level: Level) {
         self.transactions.large_commits.set_level(level);
         self.cluster.set_pair_level(level);
+        self.pages.set_pair_level(level);
     }
 
     /// Takes the pending requests that the node or the host must carry out.

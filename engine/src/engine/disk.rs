@@ -14,6 +14,8 @@ use crate::turn::Turn;
 impl Engine {
     /// The host has measured the disk. Writes that it has not completed count against the new figures.
     pub fn disk_space(&mut self, space: DiskSpace, turn: &mut Turn<'_>) {
+        self.flow.note_disk_space(space);
+        self.free_history(turn);
         let Self {
             cx, pages, flow, ..
         } = self;
@@ -26,17 +28,27 @@ impl Engine {
     /// every address follows its `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.record_disk_usage(total, free);
+        self.flow.note_disk_usage(&self.cx.settings, total, free);
+        self.free_history(turn);
         let Self {
             cx, pages, flow, ..
         } = self;
         flow.set_disk_usage(cx, pages, total, free, turn);
     }
 
+    /// Has the oldest history deleted while the disk is near a limit. Until none is left, producers are not blocked.
+    fn free_history(&mut self, turn: &Turn<'_>) {
+        let (shortage, now) = (self.flow.disk_shortage(), turn.now.monotonic);
+        let can_free = !self.cx.state.histories.is_empty()
+            && self.retention.set_shortage(&self.cx, shortage, now);
+        self.flow.expect_freed_space(can_free);
+    }
+
     /// Handles the completion of a page request.
     pub fn page_completed(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
         let Self { cx, pages, .. } = self;
         match completion {
-            PageCompletion::Pages(files) => pages.delete_unknown(&cx.state, &files, turn),
+            PageCompletion::Pages(files) => pages.delete_unknown(&mut cx.state, &files, turn),
             PageCompletion::Appended(_, bytes) => pages.page_appended(bytes),
             PageCompletion::Sealed(id) => pages.page_sealed(cx, id, turn),
             PageCompletion::Read {
@@ -72,6 +84,7 @@ impl Engine {
         }
         self.management
             .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
+        (self.consumers.streams).page_read((page, offset), Ok((bytes, cut_short)));
         let part = ((page, offset), Some(bytes));
         self.mirrors.page_read(&mut self.cx, part, turn);
         for (id, purpose) in read.readers {
@@ -95,6 +108,7 @@ impl Engine {
             .browse_past(&mut cx.state, page, &read.browsers);
         self.management
             .skip_unreadable_chunk(&cx.state, page, offset);
+        (self.consumers.streams).page_read((page, offset), Err(why));
         self.mirrors.page_read(cx, ((page, offset), None), turn);
         for (id, purpose) in read.readers {
             skip_unreadable(cx, id, purpose, (page, offset), why, turn);

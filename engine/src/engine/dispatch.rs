@@ -57,9 +57,11 @@ impl Engine {
         release_capacity(&mut self.cx.expired);
     }
 
-    /// Page reads under way for browsers and bulk operations.
+    /// Page reads under way for browsers, streams and bulk operations.
     pub(super) fn other_page_reads(&self) -> usize {
-        self.consumers.browser_reads() + self.management.bulk_reads()
+        self.consumers.browser_reads()
+            + self.consumers.streams.reads()
+            + self.management.bulk_reads()
     }
 
     /// Dispatches from the marked queues, each once. It starts where the budget last ended, so that every queue has its turn.
@@ -79,6 +81,9 @@ impl Engine {
                 self.roaming.note_change(client_id, turn.now.monotonic);
             }
             dispatch_from(&mut router!(self), id, turn);
+            if self.consumers.streams.is_in_use() {
+                self.consumers.streams.wake(&mut self.cx, id);
+            }
         }
         self.next_to_dispatch = QueueId(0);
     }

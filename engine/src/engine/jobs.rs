@@ -341,6 +341,16 @@ const JOBS: &[Job] = &[
         deadline: |engine, now| engine.sites.deadline(&engine.cx, now),
         run: |engine, turn| engine.sites.review(&mut router!(engine), turn),
     },
+    // Stream consumers.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| {
+            engine.consumers.streams.is_in_use() || engine.consumers.streams.is_busy(&engine.cx)
+        }),
+        deadline: |engine, now| at_once(engine.consumers.streams.is_busy(&engine.cx), now),
+        run: |engine, turn| {
+            (engine.consumers.streams).run(&mut engine.cx, &mut engine.depager, turn)
+        },
+    },
     // Dispatch and depaging.
     Job {
         trigger: Trigger::EndOfTurn(|_| true),
@@ -371,6 +381,25 @@ const JOBS: &[Job] = &[
             at_once(has_work || engine.bridges.has_requests(), now)
         },
         run: |engine, turn| engine.bridges.serve_cluster(&mut router!(engine), turn),
+    },
+    // The new messages of histories.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.pages.has_new_entries()),
+        deadline: |engine, now| at_once(engine.pages.has_new_entries(), now),
+        run: |engine, turn| engine.pages.finish_entries(&mut engine.cx, turn),
+    },
+    // The limits of histories.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| !engine.cx.state.histories.is_empty()),
+        deadline: |engine, now| engine.retention.deadline(&engine.cx, &engine.pages, now),
+        run: |engine, turn| {
+            engine.retention.run(
+                &mut engine.cx,
+                &mut engine.pages,
+                &engine.consumers.streams,
+                turn,
+            )
+        },
     },
     // Page writes and page cursors.
     Job {

@@ -4,6 +4,7 @@
 use hind_model::event::Refusal;
 
 use super::FlowControl;
+use super::disk_headroom::Headroom;
 use crate::context::Context;
 use crate::notice::DiskLimit;
 use crate::paging::PageStore;
@@ -33,6 +34,7 @@ pub(super) struct DiskBudget {
     pub scarcity: Scarcity,
     /// The configured limit that the disk had reached at the last [`FlowControl::set_disk_usage`].
     pub configured: Option<DiskLimit>,
+    pub headroom: Headroom,
 }
 
 impl DiskSpace {

@@ -56,7 +56,10 @@ impl FlowControl {
     ) {
         let is_scarce = self.disk_budget.scarcity > Scarcity::Ample;
         let reserve = is_scarce.then_some(DiskLimit::Reserve);
+        let is_spared =
+            self.disk_budget.headroom.is_freed && self.disk_budget.scarcity < Scarcity::Exhausted;
         let reached = self.disk_budget.configured.or(reserve);
+        let reached = reached.filter(|_| !is_spared || self.disk_full.is_some());
         let blocked = reached.map_or(Scarcity::Ample, |_| Scarcity::Short);
         turn.storage
             .set_scarcity(self.disk_budget.scarcity.max(blocked));

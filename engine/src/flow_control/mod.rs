@@ -4,6 +4,7 @@
 pub(crate) mod address_full;
 mod disk_budget;
 mod disk_full;
+mod disk_headroom;
 mod no_replica;
 pub(crate) mod producer_credit;
 

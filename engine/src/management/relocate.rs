@@ -208,7 +208,7 @@ impl Subject {
         }
     }
 
-    /// Stores the copy and, with a `departure`, removes the original. Nothing changes if no queue takes the copy.
+    /// Stores the copy and, with a `departure`, removes the original. The original stays if no queue takes the copy.
     fn put_copy(
         self,
         cx: &mut Context,
@@ -217,17 +217,17 @@ impl Subject {
         departure: Option<Departure>,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let Some(routed) = routed.filter(Routed::reaches_a_queue) else {
+        let Some(routed) = routed.filter(|it| it.reaches_a_queue() || it.has_history()) else {
             return false;
         };
-        let mut unit = Unit::new();
+        let (mut unit, is_queued) = (Unit::new(), routed.reaches_a_queue());
         routed.records(&mut unit);
-        if let Some(why) = departure {
+        if let Some(why) = departure.filter(|_| is_queued) {
             remove_message(cx, self.queue, self.message, why, &mut unit, turn);
         }
         cx.commit(Some(self.from), &unit, true, turn);
         routed.enqueue(cx, pages, Some(self.from), turn);
-        true
+        is_queued
     }
 }
 

@@ -16,7 +16,7 @@ use crate::context::Context;
 use crate::queue::Place;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
-use crate::routed::{is_duplicate, route_onto};
+use crate::routed::{address_of, is_duplicate, route_onto};
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::routing::retain::retain;
@@ -201,7 +201,12 @@ impl MergeTarget {
         replace_body(&mut message.body, body);
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
-        let routed = route_onto(router.cx, message, &queues, scheduled.unwrap_or(0), turn);
+        let mut routed = route_onto(router.cx, message, &queues, scheduled.unwrap_or(0), turn);
+        let address = router.cx.state.addresses.id(address_of(&routed.message));
+        if let Some(address) = address.filter(|_| !self.parks) {
+            routed.history =
+                (router.pages).history_place(router.cx, address, &routed.message, turn);
+        }
         routed.records(&mut unit);
         let tried = routes.iter().filter(|route| route.count > 0);
         unit.extend(tried.map(|route| Record::DeliveryCount {

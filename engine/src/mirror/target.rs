@@ -93,11 +93,11 @@ impl Applied<'_> {
                 .for_mirrors()
                 .mirror_removal_of(queue, &message, why, &mut unit, turn);
         }
-        let routed = self
-            .router
-            .cx
+        let (cx, pages) = (&mut *self.router.cx, &mut *self.router.pages);
+        let mut routed = cx
             .for_mirrors()
             .place_mirrored(message, chosen, events, turn);
+        routed.history = address.and_then(|it| pages.history_place(cx, it, &routed.message, turn));
         routed.records(&mut unit);
         self.router
             .cx

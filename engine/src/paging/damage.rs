@@ -21,6 +21,11 @@ impl Depager {
     pub(crate) fn unknown_format(&mut self) -> Option<PageId> {
         self.unknown_format.take()
     }
+
+    /// Notes such a page.
+    pub(crate) fn refuse_format(&mut self, page: PageId) {
+        self.unknown_format = Some(page);
+    }
 }
 
 /// Removes and reports the unreadable messages of a page. The file is set aside at the first damage.

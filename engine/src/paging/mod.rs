@@ -6,6 +6,7 @@ pub(crate) mod admission;
 pub(crate) mod damage;
 pub(crate) mod depage;
 mod depage_limit;
+pub(crate) mod history;
 pub(crate) mod intake;
 pub(crate) mod non_destructive;
 mod page_limit;
@@ -47,6 +48,7 @@ pub(crate) struct PageStore {
     left_over: OrderedSet<PageId>,
     /// Bytes handed to the disk and not yet written.
     write_backlog: u64,
+    pub appends: history::Appends,
 }
 
 /// The read side of paging: the page reads that are in progress or waiting.

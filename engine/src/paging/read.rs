@@ -8,6 +8,7 @@ use hind_model::id::{PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::Instant;
 
+use super::store::address_of;
 use super::{Depager, Read};
 use crate::notice::Notice;
 use crate::queue::page_cursor::Place;
@@ -134,12 +135,12 @@ impl Depager {
     ) -> Option<Read> {
         let pause = RETRY_DELAYS.get(read.failures).copied();
         let page = state.pages.get(part.0);
+        let page = page.filter(|it| !(it.damaged && it.history.is_some()));
         let (Some(pause), Some(page)) = (pause, page) else {
             return Some(read);
         };
         if read.failures == 0 {
-            let address = state.addresses.get(page.address);
-            let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
+            let address = address_of(state, page).cloned().unwrap_or_default();
             turn.notices.push(Notice::PageReadFailed {
                 address,
                 page: part.0,

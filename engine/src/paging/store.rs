@@ -4,19 +4,22 @@
 //! A paged message is in the journal like any other, but stays in memory only until it is written to its page file. Once that
 //! file is synced, the journal drops the message.
 
+use std::sync::Arc;
+
 use hind_model::event::Block;
 use hind_model::id::{AddressId, ConnectionId, PageId};
 use hind_model::ordered::OrderedSet;
 
 use super::PageStore;
-use crate::address::pages::Stage;
+use crate::address::histories::HistoryLink;
+use crate::address::pages::{Page, Stage};
 use crate::address::paging::Paging;
 use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue_operation::ring::trim_ring_pages;
 use crate::state::State;
 use crate::storage::page::{Appender, PageHeader};
-use crate::storage::record::{PagePlace, Record};
+use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
@@ -60,6 +63,12 @@ impl PageStore {
                 .for_each(|before| self.close_page(&mut cx.state, before));
             schedule_depage(cx, id);
         }
+        cx.state.histories.make_all_durable();
+        let unsealed = cx.state.pages.of_histories();
+        let unsealed = unsealed.filter(|(_, page)| page.stage != Stage::Sealed);
+        for id in Vec::from_iter(unsealed.map(|(id, _)| id)) {
+            self.close_page(&mut cx.state, id);
+        }
         let of = cx.state.pages.iter().map(|(_, page)| page.address);
         for address in of.collect::<OrderedSet<_>>() {
             self.check_page_limit(&cx.state, address, turn);
@@ -67,7 +76,13 @@ impl PageStore {
     }
 
     /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
-    pub(crate) fn delete_unknown(&mut self, state: &State, files: &[PageId], turn: &mut Turn<'_>) {
+    pub(crate) fn delete_unknown(
+        &mut self,
+        state: &mut State,
+        files: &[PageId],
+        turn: &mut Turn<'_>,
+    ) {
+        Self::report_missing(state, files, turn);
         for id in files {
             match state.pages.get(*id) {
                 None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
@@ -135,7 +150,7 @@ impl PageStore {
         !has_pages && !has_changes && self.blocked.is_empty() && self.full.is_empty()
     }
 
-    /// Blocks a producer if its address is paging and the backlog of page writes is too large.
+    /// Blocks a producer if its address is paging or keeps a history, and the backlog of page writes is too large.
     pub(crate) fn wait_for_pages(
         &mut self,
         cx: &mut Context,
@@ -145,7 +160,9 @@ impl PageStore {
     ) {
         let is_backlogged = self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX);
         let address = cx.state.addresses.get(id);
-        if let Some(address) = address.filter(|address| is_backlogged && address.paging.active) {
+        if let Some(address) = address.filter(|it| {
+            is_backlogged && (it.paging.active || matches!(it.history, HistoryLink::On(_)))
+        }) {
             let name = address.record.name.clone();
             self.blocked.insert(name.clone());
             turn.events
@@ -185,7 +202,7 @@ impl PageStore {
         };
         let closed = page.stage > Stage::Open;
         let address = state.addresses.get(page.address);
-        let name = address.map_or("", |address| &address.record.name);
+        let name = address_of(state, page).map_or("", |name| name);
         let limit = address.map_or(u64::MAX, |address| address.settings.page_size_bytes);
         let file = self.files.entry(id).or_insert_with(|| {
             Appender::new(&PageHeader {
@@ -194,8 +211,11 @@ impl PageStore {
                 name: name.to_owned(),
             })
         });
-        for kept in state.pages.take_unwritten(id) {
-            file.push(kept.index, &kept.record);
+        let unwritten = state.pages.take_unwritten(id);
+        let mut history = state.pages.get_mut(id).and_then(|it| it.history.as_mut());
+        for kept in unwritten {
+            let time = history.as_mut().map(|it| it.write(kept.index, file.end()));
+            file.push_timed(kept.index, time, &kept.record);
         }
         let more = file.collected();
         self.write_backlog += more;
@@ -323,8 +343,8 @@ impl PageStore {
         if page.is_none_or(|page| page.stage != Stage::Sealing) {
             return;
         }
-        if let Some(record) = cx.state.page_record(id) {
-            cx.commit(None, &[Record::Page(record)], false, turn);
+        if let Some(record) = cx.state.sealed_page_record(id) {
+            cx.commit(None, &[record], false, turn);
         }
     }
 }
@@ -369,11 +389,25 @@ pub(crate) fn page_for(
     Some(cx.state.pages.reserve(page, id))
 }
 
-/// Lets queues read a paged message that was waiting at the gate.
+/// The name of the address whose queues or history a page belongs to.
+pub(super) fn address_of<'a>(state: &'a State, page: &Page) -> Option<&'a Arc<str>> {
+    match &page.history {
+        Some(part) => Some(&state.histories.get(part.history)?.bounds().address),
+        None => Some(&state.addresses.get(page.address)?.record.name),
+    }
+}
+
+/// Lets queues or streams read a paged message that was waiting at the gate.
 pub(crate) fn make_visible(cx: &mut Context, place: PagePlace) {
     if let Some(page) = cx.state.pages.get_mut(place.page) {
         page.held.remove(&place.index);
-        schedule_depage(cx, place.page);
+        match &page.history {
+            Some(part) => {
+                let end = part.first + u64::from(page.visible());
+                cx.state.histories.make_durable(part.history, end);
+            }
+            None => schedule_depage(cx, place.page),
+        }
     }
 }
 

@@ -35,6 +35,7 @@ mod resume;
 mod ring;
 pub(crate) mod role_filter;
 pub(crate) mod slow_consumer;
+pub(crate) mod stream;
 pub mod tally;
 pub(crate) mod update;
 
@@ -174,6 +175,7 @@ with_released_fields! {
         groups: Option<Box<Groups>>,
         values: Option<Box<LastValues>>,
         mirrored: Option<Box<Mirrored>>,
+        stream: Option<Box<stream::StreamProgress>>,
         /// The length that a ring queue may keep: its length when it was last trimmed.
         ring_len: usize,
         last_slow_check: Option<Box<LastCheck>>,
@@ -237,6 +239,7 @@ impl Queue {
             groups: None,
             values: None,
             mirrored: None,
+            stream: None,
             ring_len: 0,
             last_slow_check: None,
             consumers: BTreeMap::new(),

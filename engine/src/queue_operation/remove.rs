@@ -4,9 +4,10 @@
 use hind_model::id::{ConnectionId, MessageId, QueueId};
 
 use crate::context::Context;
+use crate::queue::Queue;
 use crate::queue::tally::Departure;
 use crate::state::State;
-use crate::storage::record::{PagePlace, Record};
+use crate::storage::record::{HistoryRecord, PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
 /// Removes messages from a queue atomically.
@@ -27,7 +28,7 @@ pub(crate) fn remove_messages(
     cx.commit(from, &unit, sync, turn);
 }
 
-/// Tells the tracer, the logging plugin and the mirrors of a message that is about to leave its queue.
+/// Tells the tracer, the logging plugin, and the mirrors or a stream's offset, of a message that is about to leave its queue.
 #[inline]
 pub(crate) fn report_departure(
     cx: &mut Context,
@@ -44,8 +45,29 @@ pub(crate) fn report_departure(
     if why == Departure::Acknowledged {
         cx.log_acknowledged(queue_id, message, turn);
     }
-    cx.for_mirrors()
-        .mirror_removal((queue_id, message), why, unit, turn);
+    match cx.state.queues.stream_mut(queue_id) {
+        Some(queue) => {
+            advance_offset(queue, message, unit);
+            // This frees memory for its next messages.
+            cx.mark_dirty(queue_id);
+        }
+        None => cx
+            .for_mirrors()
+            .mirror_removal((queue_id, message), why, unit, turn),
+    }
+}
+
+/// Adds to `unit` the offset that a named stream consumer reaches by acknowledging a message.
+fn advance_offset(queue: &mut Queue, message: MessageId, unit: &mut Unit) {
+    let Some(stored) = queue.stream_mut().and_then(|it| it.remove(message)) else {
+        return;
+    };
+    match unit.last_mut() {
+        Some(Record::History(HistoryRecord::Offset(last))) if last.id == stored.id => {
+            *last = stored
+        }
+        _ => unit.push(Record::History(HistoryRecord::Offset(stored))),
+    }
 }
 
 /// Removes a message from a queue and counts it: with a record in `unit` if it is journalled, or else at once.

@@ -317,6 +317,10 @@ impl Router<'_> {
         while let Some((&key, _)) = self.cx.transacted.range(transacted.clone()).next() {
             self.cx.transacted.remove(&key);
         }
+        if self.cx.state.queues.stream_mut(id).is_some() {
+            self.cx.mark_dirty(id);
+            return self.cx.state.remove_queue(id, turn.storage.live());
+        }
         self.cx.log_queue(id, false, turn);
         self.notify_of_binding(id, false, turn);
         self.own
@@ -423,6 +427,12 @@ pub(crate) fn check_new_binding(cx: &Context, name: &str) -> Result<(), Refusal>
     if weight >= cx.settings.limits.binding_bytes {
         return Err(Refusal::LimitReached("addresses and queues"));
     }
+    if let Some((address, _)) = cx.state.stream_in(name)
+        && cx.settings.address_settings.has_history()
+    {
+        let why = format!("the options after {address} are for consumers of a queue destination");
+        return Err(Refusal::InvalidStream(why));
+    }
     check_name(name)
 }
 
@@ -449,7 +459,7 @@ pub(crate) fn check_queue_limit(
 }
 
 /// Accepts only names that every protocol can carry and that cannot corrupt a log line or file.
-fn check_name(name: &str) -> Result<(), Refusal> {
+pub(crate) fn check_name(name: &str) -> Result<(), Refusal> {
     let why = if name.is_empty() {
         "it is empty"
     } else if name.len() > NAME_MAX {

@@ -334,7 +334,7 @@ fn dead_letter(
         router.route_copy(copy, target, address, turn)
     });
     count_unrouted(&mut router.cx.state, &message, turn.now.wall);
-    let Some(routed) = routed.filter(|routed| routed.reaches_a_queue()) else {
+    let Some(routed) = routed.filter(|it| it.reaches_a_queue() || it.has_history()) else {
         router.cx.dropped.dead += 1;
         let last = router
             .cx

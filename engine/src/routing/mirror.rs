@@ -177,6 +177,7 @@ impl MirrorWriter<'_> {
             logged: chosen.logged,
             volatile: chosen.volatile,
             duplicate: None,
+            history: None,
             diverted,
         }
     }

@@ -131,6 +131,8 @@ pub(crate) struct Target {
 enum Purpose {
     /// A client or a divert sends it: diverts and the policy `DROP` apply.
     Send,
+    /// It comes from the history of its target, and is not added to that again. Otherwise it is like [`Self::Send`].
+    Replay,
     /// It was dead-lettered, has expired, or an operator sends it on: diverts apply, and a full address takes it.
     Undelivered,
     /// The broker places it, on this node. Diverts apply unless the target is one queue.
@@ -254,8 +256,7 @@ impl Router<'_> {
             && !drops(self.cx, self.pages, target.address)
             && let Some(dead) = self.dead_letter_of(&routed.message, target.address, turn)
         {
-            let duplicate = routed.duplicate;
-            return Routed { duplicate, ..dead };
+            return routed.replaced_by(dead);
         }
         routed
     }
@@ -307,7 +308,7 @@ impl Router<'_> {
     ) -> Routed {
         let matches = match purpose {
             Purpose::Send => self.own.fan_outs.take_matches(from, &message),
-            Purpose::Undelivered | Purpose::Placement => None,
+            Purpose::Replay | Purpose::Undelivered | Purpose::Placement => None,
         };
         let id = self.cx.new_id(turn);
         let own = Arc::make_mut(&mut message);
@@ -325,7 +326,7 @@ impl Router<'_> {
         if !self.own.diverts.is_empty() && !is_placed {
             diverted = self.divert(&message, target, routing, from, turn);
         }
-        let is_judged = purpose == Purpose::Send && !is_moved;
+        let is_judged = matches!(purpose, Purpose::Send | Purpose::Replay) && !is_moved;
         let mut overflows = is_judged
             && !diverted.exclusive
             && overflows(self.cx, self.pages, self.cluster, target, diverted.applies);
@@ -362,13 +363,19 @@ impl Router<'_> {
             overflows |= forwards.has_dropped;
             route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);
         }
+        let is_unrouted = chosen.is_empty() && diverted.copies.is_empty();
+        let is_new = !is_moved
+            && (purpose == Purpose::Send || purpose == Purpose::Undelivered && !is_unrouted);
+        let history = (is_new && !overflows && !diverted.exclusive)
+            .then(|| (self.pages).history_place(self.cx, target.address, &message, turn))
+            .flatten();
         if overflows {
             let fill = self.cx.fill(target.address);
             note_dropped(self.cx, target.address, Some(fill), turn);
-        } else if chosen.is_empty() && diverted.copies.is_empty() {
-            let is_published = message.published.is_some();
+        } else if is_unrouted {
+            let is_expected = message.published.is_some() || history.is_some();
             let (state, settings) = (&mut self.cx.state, &self.cx.settings);
-            note_unrouted(state, settings, target.address, routing, is_published, turn);
+            note_unrouted(state, settings, target.address, routing, is_expected, turn);
         } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
@@ -392,20 +399,21 @@ impl Router<'_> {
             volatile: chosen.volatile,
             scheduled,
             duplicate,
+            history,
             diverted: diverted.copies,
         }
     }
 }
 
 /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
-/// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
-/// deleted temporary topic is among the last.
+/// on temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a deleted temporary
+/// topic is among the last. `is_expected`: the message is from MQTT, or a history keeps it.
 pub(crate) fn note_unrouted(
     state: &mut State,
     settings: &ClusteredSettings,
     id: AddressId,
     routing: Option<RoutingType>,
-    is_published: bool,
+    is_expected: bool,
     turn: &mut Turn<'_>,
 ) {
     let addresses = &mut state.addresses;
@@ -417,7 +425,7 @@ pub(crate) fn note_unrouted(
     address.last_unrouted = Some((turn.now.wall, routing));
     let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
     let is_notification = address.record.name == settings.management.notification_address;
-    let is_expected = is_published || is_topic || is_notification || address.record.temporary;
+    let is_expected = is_expected || is_topic || is_notification || address.record.temporary;
     if address.unrouted == 1 && !is_expected {
         turn.notices.push(Notice::Unrouted {
             address: address.record.name.clone(),

@@ -129,6 +129,8 @@ fn queue_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts 
     if let Some(queue) = cx.state.queues.named(name.unwrap_or(address)) {
         return facts_of(cx, queue);
     }
+    let stream = cx.state.stream_in(asked).map(|(address, _)| address);
+    let (address, is_stream) = (stream.unwrap_or(address), stream.is_some());
     let settings = cx.settings_for(address);
     // A JMS client that replies to a temporary queue of another node would otherwise create one of that name here.
     let remote = remote_temporary(cluster, asked).filter(|it| cluster.is_reachable(it));
@@ -136,10 +138,12 @@ fn queue_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> QueueFacts 
     // A JMS producer of management requests would otherwise create a queue, for which it may lack the permission.
     let is_management = *asked == cx.settings.management.address;
     QueueFacts {
-        exists: remote.is_some() || is_management,
+        exists: remote.is_some() || is_management || is_stream,
         name: name.map_or_else(|| asked.clone(), Into::into),
         address: address.into(),
-        routing: remote.unwrap_or(settings.default_queue_routing_type),
+        routing: remote
+            .or(is_stream.then_some(RoutingType::Anycast))
+            .unwrap_or(settings.default_queue_routing_type),
         filter: "".into(),
         durable: remote.is_none(),
         temporary: remote.is_some(),
@@ -183,7 +187,10 @@ fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFa
     let queues = queues.iter().filter_map(|id| cx.state.queues.get(*id));
     // JMS clients query an address before they send to it. The management address accepts requests without existing.
     let is_management = *name == *cx.settings.management.address;
+    // A JMS consumer of a stream would otherwise create a queue of its name.
+    let is_stream = cx.state.stream_in(asked).is_some();
     let routing = match (is_management, address) {
+        _ if is_stream => Some(vec![RoutingType::Anycast]),
         (true, _) => Some(vec![RoutingType::Multicast, RoutingType::Anycast]),
         (false, Some(address)) => Some(address.routing_types()),
         (false, None) => cluster
@@ -191,7 +198,7 @@ fn address_facts(cx: &Context, cluster: &Cluster, asked: &Arc<str>) -> AddressFa
             .map(|remote| remote.routing),
     };
     let mut queues = Vec::from_iter(queues.map(|queue| queue.name().clone()));
-    if remote_temporary(cluster, asked).is_some() && !queues.contains(asked) {
+    if (is_stream || remote_temporary(cluster, asked).is_some()) && !queues.contains(asked) {
         queues.push(asked.clone());
     }
     AddressFacts {

@@ -82,6 +82,7 @@ impl State {
         }
         let lines = self.page_lines().into_iter();
         let lines = lines.chain(self.client_sessions.lines());
+        let lines = lines.chain(self.histories.lines(&self.pages));
         for line in lines.chain(self.prepared.lines()) {
             line.hash(&mut digest.0);
         }

@@ -57,7 +57,11 @@ impl State {
 
     /// All files that the durable state refers to.
     pub fn files(&self) -> BTreeSet<File> {
-        let pages = self.pages.iter().map(|(id, _)| File::Page(id));
+        let pages = self
+            .pages
+            .iter()
+            .chain(self.pages.of_histories())
+            .map(|(id, _)| File::Page(id));
         let pages = pages.filter(|page| self.needs(*page));
         let bodies = self.large_bodies().into_iter().map(File::Body);
         pages.chain(bodies).collect()

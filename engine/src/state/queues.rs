@@ -22,6 +22,8 @@ pub struct Queues {
     by_user: OrderedMap<Arc<str>, usize>,
     /// Bytes of all names.
     names: u64,
+    /// The number of queues of stream consumers. Only their ids find them.
+    streams: usize,
 }
 
 impl Queues {
@@ -89,12 +91,24 @@ impl Queues {
 
     /// All queues, oldest first. Faster than [`Queues::iter`].
     pub(crate) fn by_id(&self) -> impl Iterator<Item = &Queue> {
-        self.by_id.values().map(|queue| &**queue)
+        self.by_id
+            .values()
+            .map(|queue| &**queue)
+            .filter(|queue| !queue.is_stream())
     }
 
     /// The queue with the next higher id.
     pub(crate) fn next_after(&self, id: QueueId) -> Option<&Queue> {
-        Some(self.by_id.after(id).next()?.1)
+        Some(self.by_id.after(id).find(|(_, it)| !it.is_stream())?.1)
+    }
+
+    /// The queue with that id, if it is that of a stream consumer.
+    #[inline]
+    pub(crate) fn stream_mut(&mut self, id: QueueId) -> Option<&mut Queue> {
+        match self.streams {
+            0 => None,
+            _ => self.get_mut(id).filter(|queue| queue.is_stream()),
+        }
     }
 
     /// All queues, to be changed.
@@ -123,6 +137,7 @@ impl Queues {
             queue.share_texts_with(newest);
         }
         *self.by_user.entry(queue.record().user.clone()).or_default() += 1;
+        self.streams += usize::from(queue.is_stream());
         self.by_id.insert(queue.id(), Box::new(queue));
     }
 
@@ -151,6 +166,7 @@ impl Queues {
             self.names -= queue.name().len() as u64;
         }
         self.uncount(&queue.record().user);
+        self.streams -= usize::from(queue.is_stream());
         Some(queue)
     }
 

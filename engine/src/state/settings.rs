@@ -12,6 +12,7 @@ use hind_model::site::mirror::is_mirror_queue;
 
 use super::State;
 use super::cluster_entries::ClusterEntries;
+use crate::address::histories::HistoryLink;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, Settings, address_json, security_json, stamps_json};
@@ -146,6 +147,7 @@ impl State {
         // Matching the name against the patterns, and merging what matches.
         self.work.spend(8);
         if let Some(address) = self.addresses.get_mut(id) {
+            address.history = HistoryLink::Unknown;
             address.settings = self
                 .merged_settings
                 .of(&self.settings, &address.record.name);

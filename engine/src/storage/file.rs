@@ -5,10 +5,23 @@ use bytes::Bytes;
 use hind_model::id::{LargeId, PageId};
 use hind_model::message::Message;
 
-use super::record::Record;
+use super::record::{HistoryRecord, Record};
 use super::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+
+/// The pages of histories have ids from this one on, so that every layer can tell them from the pages of queues.
+#[doc(hidden)]
+pub const FIRST_HISTORY_PAGE: PageId = PageId(1 << 62);
+/// What the names of their files begin with.
+#[doc(hidden)]
+pub const HISTORY_PREFIX: &str = "hind-history-";
+
+/// Whether a page belongs to a history.
+#[doc(hidden)]
+pub fn is_history(page: PageId) -> bool {
+    page >= FIRST_HISTORY_PAGE
+}
 
 /// A file that journal records refer to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -23,6 +36,9 @@ impl File {
     /// Its name in the paging or large-messages directory.
     pub fn name(self) -> String {
         match self {
+            Self::Page(page) if is_history(page) => {
+                format!("{HISTORY_PREFIX}{}.hpg", page.0 - FIRST_HISTORY_PAGE.0)
+            }
             Self::Page(page) => format!("hind-page-{}.hpg", page.0),
             Self::Body(body) => format!("hind-large-{}.hlm", body.0),
         }
@@ -122,6 +138,13 @@ impl Record {
             Self::Page(record) => {
                 let bodies = record.large.values().map(|body| File::Body(*body));
                 bodies.chain([File::Page(record.id)]).collect()
+            }
+            Self::History(HistoryRecord::Page(record)) => {
+                let bodies = record.large.values().map(|body| File::Body(*body));
+                bodies.chain([File::Page(record.id)]).collect()
+            }
+            Self::History(record) => {
+                Vec::from_iter(record.message().and_then(|it| body(&it.message)))
             }
             _ => Vec::new(),
         }

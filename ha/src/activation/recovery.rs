@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use hind_engine::engine::Engine;
 use hind_engine::notice::Notice;
-use hind_engine::storage::file::File;
+use hind_engine::storage::file::{File, is_history};
 use hind_engine::storage::record::Record;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request, Segment,
@@ -236,6 +236,8 @@ impl Recovery<'_> {
         if self.pair.is_none() {
             self.engine.replayed(self.storage.live());
             missing = self.engine.state().files();
+            // No queue depends on a history. The engine reports its missing files.
+            missing.retain(|file| !matches!(file, File::Page(page) if is_history(*page)));
         }
         if missing.is_empty() {
             return self.sync_recovered(effects);

@@ -2,6 +2,7 @@
 //! Hierarchical matching: which of the configured patterns rule a name, most specific first (manual, chapters "Address
 //! Settings" and "Authentication & Authorization").
 
+mod history;
 mod index;
 mod stamps;
 
@@ -43,6 +44,8 @@ pub struct Matches<T> {
     index: Index,
     /// Only address settings have them; `None` while no match sets one.
     stamps: Option<Box<Matches<Stamps>>>,
+    /// Likewise; `None` while no address can have a history.
+    history: Option<Box<history::HistoryMatches>>,
 }
 
 /// The patterns that match a name. Two names with equal sets get the same values from one [`Matches`].
@@ -83,6 +86,7 @@ impl<T> Matches<T> {
             wildcard,
             index: Index::default(),
             stamps: None,
+            history: None,
         }
     }
 

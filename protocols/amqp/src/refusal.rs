@@ -12,16 +12,21 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
         Refusal::NotAuthenticated { .. }
         | Refusal::NotAuthorized { .. }
         | Refusal::NoValidatedUser => condition::UNAUTHORIZED_ACCESS,
-        Refusal::AddressMissing(_) | Refusal::QueueMissing(_) => condition::NOT_FOUND,
+        Refusal::AddressMissing(_) | Refusal::QueueMissing(_) | Refusal::NoHistory(_) => {
+            condition::NOT_FOUND
+        }
         Refusal::SessionLimit { .. }
         | Refusal::QueueLimit { .. }
         | Refusal::AddressFull(_)
         | Refusal::LimitReached(_) => condition::RESOURCE_LIMIT_EXCEEDED,
         Refusal::RoutingTypeMismatch(_) | Refusal::TransactionOpen => condition::ILLEGAL_STATE,
-        Refusal::QueueInUse(_) | Refusal::MaxConsumers(_) | Refusal::SubscriptionInUse(_) => {
-            condition::RESOURCE_LOCKED
+        Refusal::QueueInUse(_)
+        | Refusal::MaxConsumers(_)
+        | Refusal::SubscriptionInUse(_)
+        | Refusal::StreamConsumerInUse(_) => condition::RESOURCE_LOCKED,
+        Refusal::InvalidSelector(_) | Refusal::InvalidName(_) | Refusal::InvalidStream(_) => {
+            condition::INVALID_FIELD
         }
-        Refusal::InvalidSelector(_) | Refusal::InvalidName(_) => condition::INVALID_FIELD,
         Refusal::DuplicateId(_) | Refusal::Xa(_) | Refusal::Incomplete => {
             condition::TRANSACTION_ROLLBACK
         }

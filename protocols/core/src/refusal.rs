@@ -13,9 +13,10 @@ pub(crate) const fn exception(refusal: &Refusal) -> i32 {
         | Refusal::QueueLimit { .. } => code::SECURITY_EXCEPTION,
         Refusal::SessionLimit { .. } => code::SESSION_CREATION_REJECTED,
         Refusal::AddressMissing(_) => code::ADDRESS_DOES_NOT_EXIST,
-        Refusal::QueueMissing(_) => code::QUEUE_DOES_NOT_EXIST,
+        Refusal::QueueMissing(_) | Refusal::NoHistory(_) => code::QUEUE_DOES_NOT_EXIST,
         Refusal::RoutingTypeMismatch(_) => code::UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS,
         Refusal::QueueInUse(_)
+        | Refusal::StreamConsumerInUse(_)
         | Refusal::Unknown(_)
         | Refusal::TransactionOpen
         | Refusal::NoValidatedUser => code::ILLEGAL_STATE,
@@ -24,7 +25,7 @@ pub(crate) const fn exception(refusal: &Refusal) -> i32 {
         Refusal::InvalidSelector(_) => code::INVALID_FILTER_EXPRESSION,
         Refusal::DuplicateId(_) => code::DUPLICATE_ID_REJECTED,
         Refusal::AddressFull(_) => code::ADDRESS_FULL,
-        Refusal::InvalidName(_) => code::INVALID_QUEUE_CONFIGURATION,
+        Refusal::InvalidName(_) | Refusal::InvalidStream(_) => code::INVALID_QUEUE_CONFIGURATION,
         Refusal::QueueExists(_) => code::QUEUE_EXISTS,
         Refusal::ClientIdInUse(_) | Refusal::MetadataInUse(_) => code::DUPLICATE_METADATA,
         Refusal::Xa(_) | Refusal::LimitReached(_) | Refusal::Incomplete | Refusal::LinkStolen => {

@@ -42,6 +42,8 @@ pub(crate) fn of_subscribe(refusal: &Refusal) -> Reason {
         Refusal::AddressMissing(_)
         | Refusal::QueueMissing(_)
         | Refusal::InvalidName(_)
+        | Refusal::NoHistory(_)
+        | Refusal::InvalidStream(_)
         | Refusal::RoutingTypeMismatch(_) => Reason::TopicFilterInvalid,
         Refusal::MaxConsumers(_) | Refusal::LimitReached(_) | Refusal::QueueLimit { .. } => {
             Reason::QuotaExceeded

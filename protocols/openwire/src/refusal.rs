@@ -39,6 +39,8 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
         Refusal::AddressMissing(_)
         | Refusal::QueueMissing(_)
         | Refusal::RoutingTypeMismatch(_)
+        | Refusal::NoHistory(_)
+        | Refusal::InvalidStream(_)
         | Refusal::InvalidName(_) => INVALID_DESTINATION,
         Refusal::InvalidSelector(_) => "javax.jms.InvalidSelectorException",
         Refusal::AddressFull(_) | Refusal::LimitReached(_) | Refusal::SessionLimit { .. } => {
@@ -46,6 +48,7 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
         }
         Refusal::ClientIdInUse(_) | Refusal::MetadataInUse(_) => INVALID_CLIENT_ID,
         Refusal::QueueInUse(_)
+        | Refusal::StreamConsumerInUse(_)
         | Refusal::SubscriptionInUse(_)
         | Refusal::Unknown(_)
         | Refusal::TransactionOpen

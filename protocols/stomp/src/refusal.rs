@@ -30,6 +30,9 @@ pub(crate) fn fault(refusal: &Refusal) -> Fault {
         | Refusal::QueueMissing(_)
         | Refusal::RoutingTypeMismatch(_)
         | Refusal::InvalidName(_)
+        | Refusal::NoHistory(_)
+        | Refusal::InvalidStream(_)
+        | Refusal::StreamConsumerInUse(_)
         | Refusal::ClientIdInUse(_)
         | Refusal::TransactionOpen
         | Refusal::QueueExists(_)

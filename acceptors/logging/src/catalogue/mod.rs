@@ -16,6 +16,7 @@
 //! | `HIND23xx` | connection routers |
 //! | `HIND30xx` | messages and transactions |
 //! | `HIND31xx` | paging and limits |
+//! | `HIND32xx` | histories |
 //! | `HIND40xx` | journal |
 //! | `HIND41xx` | disks |
 //! | `HIND42xx` | damaged and lost data |
@@ -67,6 +68,7 @@ pub mod configuration;
 pub mod connection_routers;
 #[doc(hidden)]
 pub mod disks;
+pub(crate) mod histories;
 pub mod import;
 pub(crate) mod integrity;
 #[doc(hidden)]
@@ -107,6 +109,7 @@ pub const SUBJECTS: &[Subject] = &[
     connection_routers::SUBJECT,
     messages::SUBJECT,
     limits::SUBJECT,
+    histories::SUBJECT,
     journal::SUBJECT,
     disks::SUBJECT,
     integrity::SUBJECT,

@@ -42,9 +42,6 @@ pub const LISTED: &[Rule] = &[
         "An address without a routing type",
         |it| matches!(&it.outcome, ArtemisRefuses(reason) if reason.contains("AMQ229247")),
     ),
-    ("An unsupported feature that protects", |it| {
-        hind_refuses(it, "<journal-retention-directory> is not supported yet")
-    }),
     ("Faults in `<jms>` are warnings", |it| {
         let is_jms = it.is_in_jms || it.subject.starts_with("jms with");
         is_jms

@@ -6,7 +6,7 @@ use std::mem;
 use bytes::{BufMut, Bytes};
 use hind_model::id::PageId;
 
-use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head, size};
+use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head, TIME, size};
 use super::header::PageHeader;
 use crate::storage::pieces::{OWN_PIECE, Pieces};
 use crate::storage::record::MessageRecord;
@@ -18,6 +18,11 @@ const CHUNK: usize = 64 * 1024;
 /// How many bytes the message will occupy in a page's file.
 pub fn entry_size(record: &MessageRecord) -> u64 {
     size(record.payload_len()) as u64
+}
+
+/// How many bytes the message will occupy in the page of a history.
+pub(crate) fn timed_entry_size(record: &MessageRecord) -> u64 {
+    size(TIME + record.payload_len()) as u64
 }
 
 /// Collects the bytes to append to one page's file.
@@ -48,7 +53,13 @@ impl Appender {
 
     /// Collects one message and returns its size in the file ([`entry_size`]).
     pub fn push(&mut self, index: u32, record: &MessageRecord) -> u64 {
-        let payload = record.payload_len();
+        self.push_timed(index, None, record)
+    }
+
+    /// [`Appender::push`] with the time that each message has in the page of a history.
+    #[doc(hidden)]
+    pub fn push_timed(&mut self, index: u32, time: Option<u64>, record: &MessageRecord) -> u64 {
+        let payload = record.payload_len() + time.map_or(0, |_| TIME);
         let size = size(payload);
         let body = record.body();
         let own_piece = body.filter(|body| body.len() >= OWN_PIECE);
@@ -56,7 +67,10 @@ impl Appender {
         let start = self.pieces.buffer.len();
         self.pieces
             .buffer
-            .put_slice(&Head::encode(self.page, index, payload));
+            .put_slice(&Head::encode(self.page, index, payload, time.is_some()));
+        if let Some(time) = time {
+            self.pieces.buffer.put_u64_le(time);
+        }
         record.encode_envelope(&mut self.pieces.buffer);
         let padding = &[0; ALIGNMENT][..size - HEAD - payload];
         if own_piece.is_none() {

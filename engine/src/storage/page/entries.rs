@@ -49,6 +49,7 @@ pub struct Entry<'a> {
     pub index: u32,
     /// Where it begins, in bytes from the start of the file.
     pub offset: u64,
+    time: Option<u64>,
     payload: &'a [u8],
     chunk: &'a Bytes,
 }
@@ -143,10 +144,12 @@ impl<'a> Entries<'a> {
         if crc32c::crc32c(&whole[CHECKED_FROM..]) != head.checksum {
             return Step::Damaged(size);
         }
+        let mut payload = Reader(&whole[HEAD..HEAD + head.payload]);
         let entry = Entry {
+            time: head.is_timed.then(|| payload.u64()).flatten(),
             index: head.index,
             offset: self.place(),
-            payload: &whole[HEAD..HEAD + head.payload],
+            payload: payload.0,
             chunk: self.chunk,
         };
         Step::Entry(entry, size)
@@ -198,6 +201,12 @@ impl Entry<'_> {
         MessageRecord::decode_keeping(Reader(self.payload), addresses, |part| {
             self.chunk.slice_ref(part)
         })
+    }
+
+    /// When the message was added to its history, ms since 1970; `None` in the pages of queues.
+    #[doc(hidden)]
+    pub fn time(&self) -> Option<u64> {
+        self.time
     }
 
     /// Bytes of the message's payload.

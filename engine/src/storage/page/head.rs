@@ -3,6 +3,7 @@
 
 use hind_model::id::PageId;
 
+use crate::storage::file::is_history;
 use crate::storage::layout::Reader;
 
 /// Bytes of an entry's head.
@@ -11,6 +12,8 @@ pub(super) const HEAD: usize = 24;
 pub(super) const ALIGNMENT: usize = 8;
 /// Where the bytes under the entry's checksum begin.
 pub(super) const CHECKED_FROM: usize = 8;
+/// Bytes of the time at the start of a timed payload.
+pub(super) const TIME: usize = 8;
 /// No payload may be longer.
 const PAYLOAD_MAX: usize = 1 << 30;
 
@@ -21,6 +24,8 @@ pub(super) struct Head {
     pub checksum: u32,
     pub payload: usize,
     pub index: u32,
+    /// The payload begins with a time, as in the pages of histories.
+    pub is_timed: bool,
 }
 
 /// The size of an entry with a payload of this length.
@@ -36,7 +41,7 @@ fn generation(page: PageId) -> [u8; 4] {
 
 impl Head {
     /// The head with the entry's checksum still zero.
-    pub fn encode(page: PageId, index: u32, payload: usize) -> [u8; HEAD] {
+    pub fn encode(page: PageId, index: u32, payload: usize, is_timed: bool) -> [u8; HEAD] {
         assert!(
             payload <= PAYLOAD_MAX,
             "an entry is far below 1 GiB: larger bodies are large messages"
@@ -47,13 +52,17 @@ impl Head {
         bytes[12..16].copy_from_slice(&index.to_le_bytes());
         let of_head = crc32c::crc32c(&bytes[4..16]);
         bytes[16..20].copy_from_slice(&of_head.to_le_bytes());
+        bytes[20] = is_timed.into();
         bytes
     }
 
     /// The head at the start of `bytes`, if it verifies for this page. Its length can then be trusted even if the payload is
     /// damaged.
     pub fn verify(bytes: &[u8], page: PageId) -> Option<Self> {
-        if bytes.get(4..8)? != generation(page) || bytes.get(20..HEAD)? != [0; 4] {
+        let is_timed = is_history(page);
+        if bytes.get(4..8)? != generation(page)
+            || bytes.get(20..HEAD)? != [is_timed.into(), 0, 0, 0]
+        {
             return None;
         }
         let mut from = Reader(bytes);
@@ -66,6 +75,7 @@ impl Head {
             checksum,
             payload,
             index,
+            is_timed,
         })
     }
 

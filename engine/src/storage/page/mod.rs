@@ -10,6 +10,7 @@ mod header;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use appender::timed_entry_size;
 pub use appender::{Appender, entry_size};
 pub use entries::{Entries, Entry, Resume};
 pub use header::PageHeader;

@@ -372,7 +372,7 @@ fn a_payload_that_verifies_but_is_no_message_is_none() {
     let payload = [0xFF; 40];
     let mut bytes = header().encode();
     let start = bytes.len();
-    bytes.extend_from_slice(&super::head::Head::encode(PAGE, 0, payload.len()));
+    bytes.extend_from_slice(&super::head::Head::encode(PAGE, 0, payload.len(), false));
     bytes.extend_from_slice(&payload);
     let checksum = crc32c::crc32c(&bytes[start + super::head::CHECKED_FROM..]);
     bytes[start..start + 4].copy_from_slice(&checksum.to_le_bytes());

@@ -5,7 +5,7 @@ use hind_model::id::{
     AddressId, ClientSessionId, MessageId, PageId, PreparedId, QueueId, SettingId, SubscriptionId,
 };
 
-use super::Record;
+use super::{HistoryId, Record};
 
 /// The identity of a record that stays live until it is replaced or ended. A record without a key is never live.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -42,6 +42,9 @@ pub enum Key {
     Merged,
     /// The binding of another node's queue.
     RemoteBinding(QueueId),
+    /// A history, or the stored offset of one of its consumers.
+    #[doc(hidden)]
+    History(HistoryId),
 }
 
 impl Record {
@@ -66,6 +69,7 @@ impl Record {
             Self::ClusterEntry(entry) => Some(Key::Setting(entry.id)),
             Self::RemoteBinding(record) => Some(Key::RemoteBinding(record.id)),
             Self::CommitPart(record) => Some(Key::Prepared(record.id)),
+            Self::History(record) => record.key(),
             Self::Acknowledge { .. }
             | Self::DeliveryCount { .. }
             | Self::Scheduled { .. }

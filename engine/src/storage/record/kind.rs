@@ -43,6 +43,11 @@ pub const CLUSTER_ENTRY: u8 = 37;
 pub const REMOTE_BINDING: u8 = 38;
 pub const REMOTE_BINDING_REMOVED: u8 = 39;
 pub const COMMIT_PART: u8 = 40;
+pub const HISTORY: u8 = 41;
+pub const HISTORY_ENTRY: u8 = 42;
+pub const HISTORY_PAGE: u8 = 43;
+pub const STORED_OFFSET: u8 = 44;
+pub const HISTORY_REMOVED: u8 = 45;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

@@ -18,6 +18,7 @@ mod client_session;
 mod cluster_entry;
 mod commit_part;
 mod duplicate_id;
+mod history;
 mod key;
 pub(crate) mod kind;
 pub(crate) mod level_2;
@@ -39,6 +40,11 @@ pub use cluster_entry::{ClusterEntry, Table};
 pub use commit_part::CommitPartRecord;
 pub(crate) use commit_part::{CommitPart, PartKind};
 pub use duplicate_id::DuplicateIdRecord;
+#[doc(hidden)]
+pub use history::{
+    EntryContent, HistoryBounds, HistoryEntry, HistoryId, HistoryPage, HistoryPlace, HistoryRecord,
+    IndexPoint, StoredOffset,
+};
 pub use key::Key;
 pub use merged::MergedRecord;
 pub(crate) use message::Neighbours;
@@ -213,6 +219,9 @@ pub enum Record {
     RemoteBindingRemoved(QueueId),
     /// A part of a large commit or XA branch. It is boxed because of its alignment, which would enlarge every record.
     CommitPart(Box<CommitPartRecord>),
+    /// A record about a history.
+    #[doc(hidden)]
+    History(HistoryRecord),
 }
 
 impl Record {
@@ -259,6 +268,7 @@ impl Record {
             Self::RemoteBinding(_) => kind::REMOTE_BINDING,
             Self::RemoteBindingRemoved(_) => kind::REMOTE_BINDING_REMOVED,
             Self::CommitPart(_) => kind::COMMIT_PART,
+            Self::History(record) => record.kind(),
         }
     }
 
@@ -268,6 +278,7 @@ impl Record {
             Self::Message(record) | Self::Retained(record) => record.body(),
             Self::Paged(record) => record.message.body(),
             Self::PreparedSend(record) => record.message.body(),
+            Self::History(record) => record.body(),
             _ => None,
         }
     }
@@ -342,6 +353,7 @@ impl Record {
             Self::RemoteBinding(record) => record.encode(out),
             Self::RemoteBindingRemoved(id) => out.u64(id.0),
             Self::CommitPart(record) => record.encode(out),
+            Self::History(record) => record.encode_envelope(out),
             Self::ClientSessionLeft {
                 session,
                 at,
@@ -390,6 +402,9 @@ impl Record {
             kind::CLUSTER_ENTRY => Self::ClusterEntry(ClusterEntry::decode(from)?),
             kind::REMOTE_BINDING => Self::RemoteBinding(RemoteBindingRecord::decode(from)?),
             kind::COMMIT_PART => Self::CommitPart(Box::new(CommitPartRecord::decode(from)?)),
+            kind::HISTORY..=kind::HISTORY_REMOVED => {
+                Self::History(HistoryRecord::decode(kind, from, near)?)
+            }
             kind::DUPLICATE_IDS_CLEARED => {
                 let address = from.shared_text()?;
                 from.end()?;

@@ -276,6 +276,7 @@ impl Model {
             Key::Setting(id) => Record::Setting(self.settings[&id].clone()),
             Key::RemoteBinding(_) => panic!("this model has no remote bindings"),
             Key::Merged => Record::Merged(self.merged.expect("live")),
+            Key::History(_) => panic!("this model has no histories"),
         }
     }
 

@@ -26,6 +26,7 @@ mod forwarded;
 mod golden_node;
 mod golden_parts;
 mod groups;
+mod history;
 mod keep_on_rollback;
 mod large_branches;
 mod large_downloads;

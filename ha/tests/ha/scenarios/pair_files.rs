@@ -124,7 +124,7 @@ fn is_in_sync(pair: &Pair) -> bool {
 }
 
 /// The active one dies; the other one serves, and a client is connected to it.
-fn take_over(pair: &mut Pair) {
+pub(crate) fn take_over(pair: &mut Pair) {
     assert!(is_in_sync(pair));
     pair.pass(500);
     pair.kill(0);

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The log lines about histories and their readers.
+
+use hind_engine::notice::history::HistoryEvent;
+use hind_engine::storage::file::File;
+
+use super::catalogue::histories;
+use super::line::Line;
+
+/// The line for an event.
+pub(super) fn line(event: HistoryEvent) -> Line {
+    match event {
+        HistoryEvent::Damaged { address, page, offsets, why } => histories::DAMAGED.line(format!(
+            "Offsets {} to {} of the history of address {address} cannot be read from {}: {why}. Stream consumers and \
+             replays skip them; check the disk.",
+            offsets.start,
+            offsets.end - 1,
+            File::Page(page).name()
+        )),
+        HistoryEvent::Missing { files, first } => histories::MISSING.line(format!(
+            "{} is missing from the paging directory (missing files of histories: {files}). Stream consumers and replays \
+             skip their messages; put the files back if you have them.",
+            File::Page(first).name()
+        )),
+        HistoryEvent::Missed { address, consumer, offsets } => histories::MISSED.line(format!(
+            "Offsets {} to {} of the history of address {address} are deleted, so {} goes on at offset {}. Raise the limits \
+             of the history if it needs such messages.",
+            offsets.start,
+            offsets.end - 1,
+            consumer.map_or_else(|| "a stream consumer".into(), |it| format!("stream consumer {it}")),
+            offsets.end
+        )),
+        HistoryEvent::DiskShort => histories::DISK_SHORT.line(
+            "The disk is nearly full, so the oldest history is deleted before its limits are reached. Free space, or lower \
+             the limits.",
+        ),
+        HistoryEvent::Suspended => histories::SUSPENDED.line(
+            "The other broker of the pair is of an older release, which cannot read histories. No history is kept until you \
+             upgrade it.",
+        ),
+        HistoryEvent::TooMany(address) => histories::TOO_MANY.line(format!(
+            "The histories have reached their limit of memory, so address {address} and further ones get none. Set \
+             history-enabled to false for short-lived addresses."
+        )),
+    }
+}

@@ -1,0 +1,365 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Reads a history in order, a portion at a time: from the files of its pages, and its newest messages from memory.
+//!
+//! A cursor holds no file and no message. If retention overtakes it, it goes on at the oldest message.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::history::stream::Start;
+use hind_model::id::PageId;
+use hind_model::message::Message;
+
+use crate::address::histories::History;
+use crate::notice::Notice;
+use crate::notice::history::HistoryEvent;
+use crate::paging::Depager;
+use crate::queue::page_cursor::Place;
+use crate::state::State;
+use crate::storage::page::Entries;
+use crate::storage::record::{HistoryId, LastAddress};
+use crate::turn::Turn;
+
+/// The most bytes that a cursor reads at once, unless a message is larger.
+pub(crate) const CHUNK: u64 = 256 * 1024;
+
+/// A position in a history.
+#[derive(Debug)]
+pub(crate) struct Cursor {
+    history: HistoryId,
+    /// The offset of the next message to examine.
+    next: u64,
+    /// Earlier messages are skipped, ms since 1970.
+    not_before: u64,
+    /// Where the last read of a file has ended.
+    resume: Option<(PageId, u64)>,
+    /// The minimum length of the next read, so that it contains a whole message.
+    at_least: u64,
+    read: Option<Read>,
+}
+
+/// A read of a page's file.
+#[derive(Debug)]
+struct Read {
+    page: PageId,
+    byte: u64,
+    /// Once it has ended: the bytes and whether the file is shorter than it should be, or why it cannot be read.
+    result: Option<Result<(Bytes, bool), String>>,
+}
+
+/// What a reader wants next.
+pub(crate) struct Wanted<'a> {
+    /// The offset at which it stops; `u64::MAX` to follow new messages.
+    pub end: u64,
+    /// About how many bytes are to be examined, at most [`CHUNK`].
+    pub bytes: u64,
+    /// The messages that it takes; `None` for all.
+    pub filter: Option<&'a dyn Fn(&Message) -> bool>,
+}
+
+/// A message of a history.
+#[derive(Debug)]
+pub(crate) struct Found {
+    pub offset: u64,
+    /// When it was added, ms since 1970.
+    pub time: u64,
+    pub message: Arc<Message>,
+}
+
+/// The result of [`Cursor::advance`].
+#[derive(Debug)]
+pub(crate) enum Step {
+    /// The next messages that the reader takes; there may be none among those examined. Only the last can have a large body,
+    /// which the reader must acquire in this turn.
+    Found(Vec<Found>),
+    /// These offsets are skipped, because retention has deleted them.
+    Deleted(Range<u64>),
+    /// A read is in progress, and ends with [`Cursor::page_read`].
+    Waiting,
+    /// The cursor has reached the end, for now.
+    End,
+}
+
+impl Cursor {
+    /// A cursor at `start`. One at a deleted offset begins with [`Step::Deleted`]; one at a future offset begins at the end.
+    pub fn new(state: &State, history: &History, start: Start, wall: u64) -> Self {
+        let (first, end) = (history.bounds().first, history.end());
+        let since = |time| (offset_before(state, history, time), time);
+        let (next, not_before) = match start {
+            Start::First => (first, 0),
+            Start::Last => (end.saturating_sub(1).max(first), 0),
+            Start::Next => (end, 0),
+            Start::Offset(offset) => (offset, 0),
+            Start::Time(time) => since(time),
+            Start::Age(age) => {
+                since(wall.saturating_sub(age.as_millis().try_into().unwrap_or(wall)))
+            }
+        };
+        Self {
+            history: history.bounds().id,
+            next: next.min(end),
+            // As with an offset, a time in the future is the end.
+            not_before: not_before.min(wall.max(history.bounds().time + 1)),
+            resume: None,
+            at_least: 0,
+            read: None,
+        }
+    }
+
+    pub fn history(&self) -> HistoryId {
+        self.history
+    }
+
+    /// The offset of the next message to examine.
+    pub fn offset(&self) -> u64 {
+        self.next
+    }
+
+    /// Whether a read is in progress.
+    pub fn is_waiting(&self) -> bool {
+        self.read.as_ref().is_some_and(|it| it.result.is_none())
+    }
+
+    /// Whether it holds the result of a read, which the next step uses up.
+    pub fn has_chunk(&self) -> bool {
+        self.read.as_ref().is_some_and(|it| it.result.is_some())
+    }
+
+    /// Whether the next step may ask the disk for a read.
+    pub fn needs_read(&self, state: &State) -> bool {
+        let history = state.histories.get(self.history);
+        let page = history.and_then(|it| state.pages.of_history(it.page_at(self.next)?));
+        self.read.is_none()
+            && page.is_some_and(|(page, part)| self.next < part.first + u64::from(page.in_file))
+    }
+
+    /// Takes the result of a page read, and returns whether the cursor has waited for it.
+    pub fn page_read(&mut self, part: (PageId, u64), result: Result<(&Bytes, bool), &str>) -> bool {
+        let is_awaited = |it: &&mut Read| (it.page, it.byte) == part && it.result.is_none();
+        let Some(read) = self.read.as_mut().filter(is_awaited) else {
+            return false;
+        };
+        let result = result.map(|(bytes, is_cut_short)| (bytes.clone(), is_cut_short));
+        read.result = Some(result.map_err(str::to_owned));
+        true
+    }
+
+    /// Examines the next portion. Damage is logged and skipped.
+    pub fn advance(
+        &mut self,
+        state: &mut State,
+        depager: &mut Depager,
+        wanted: &Wanted<'_>,
+        turn: &mut Turn<'_>,
+    ) -> Step {
+        if self.is_waiting() {
+            return Step::Waiting;
+        }
+        state.work.spend(1);
+        let read = self.read.take();
+        let Some(history) = state.histories.get(self.history) else {
+            return Step::End;
+        };
+        let (first, end) = (history.bounds().first, wanted.end.min(history.end()));
+        if self.next >= end {
+            return Step::End;
+        }
+        if self.next < first {
+            let to = first.min(end);
+            return Step::Deleted(std::mem::replace(&mut self.next, to)..to);
+        }
+        let id = history.page_at(self.next).unwrap_or_default();
+        let next_page = history.next_page_start(self.next);
+        let page = state.pages.of_history(id);
+        let page = page.filter(|(page, part)| self.next < part.first + u64::from(page.messages));
+        let Some((page, part)) = page else {
+            self.skip_to(state, id, next_page, "the journal does not list them", turn);
+            return Step::Found(Vec::new());
+        };
+        let in_file = part.first + u64::from(page.in_file);
+        if self.next >= in_file {
+            return Step::Found(self.take_unwritten(state, (id, end), wanted, turn));
+        }
+        match read
+            .filter(|it| it.page == id)
+            .map(|it| (it.byte, it.result))
+        {
+            Some((byte, Some(Ok(chunk)))) => {
+                let found = self.take_chunk(state, (id, byte), &chunk, (end, wanted), turn);
+                Step::Found(found.unwrap_or_else(|| {
+                    depager.refuse_format(id);
+                    Vec::new()
+                }))
+            }
+            Some((_, Some(Err(why)))) => {
+                self.skip_to(state, id, in_file, &why, turn);
+                Step::Found(Vec::new())
+            }
+            _ => {
+                let index = u32::try_from(self.next - part.first).unwrap_or(u32::MAX);
+                let indexed = part.point(|it| it.index <= index).byte;
+                let resumed = self.resume.filter(|(page, _)| *page == id);
+                let byte = (indexed.max(page.offset_of(index))).max(resumed.map_or(0, |it| it.1));
+                let place = Place {
+                    page: id,
+                    index,
+                    offset: byte,
+                };
+                depager.request_read(state, place, wanted.bytes.max(self.at_least), turn);
+                self.read = Some(Read {
+                    page: id,
+                    byte,
+                    result: None,
+                });
+                Step::Waiting
+            }
+        }
+    }
+
+    /// Takes messages before `end` that are not in the page's file yet.
+    fn take_unwritten(
+        &mut self,
+        state: &mut State,
+        (id, end): (PageId, u64),
+        wanted: &Wanted<'_>,
+        turn: &mut Turn<'_>,
+    ) -> Vec<Found> {
+        let (mut found, mut bytes, from) = (Vec::new(), 0, self.next);
+        let Some((page, part)) = state.pages.of_history(id) else {
+            return found;
+        };
+        let offset_of = |index: u32| part.first + u64::from(index);
+        let start = (page.unwritten).partition_point(|it| offset_of(it.index) < from);
+        for kept in page.unwritten.range(start..).take(state.work.portion()) {
+            let (offset, message) = (offset_of(kept.index), &kept.record.message);
+            if offset != self.next || offset >= end || bytes >= wanted.bytes {
+                break;
+            }
+            (self.next, bytes) = (offset + 1, bytes + message.size());
+            let time = part.time_of(kept.index);
+            if time >= self.not_before && wanted.filter.is_none_or(|takes| takes(message)) {
+                found.push(Found {
+                    offset,
+                    time,
+                    message: Arc::clone(message),
+                });
+                if message.body.large().is_some() {
+                    break;
+                }
+            }
+        }
+        let next = page
+            .unwritten
+            .get(start)
+            .map_or(page.messages, |it| it.index);
+        let next = offset_of(next);
+        state.work.spend(self.next - from);
+        self.skip_to(state, id, next, "the journal does not have them", turn);
+        found
+    }
+
+    /// Takes messages before `end` from a chunk of a page's file. `None`: an intact entry has an unknown format.
+    fn take_chunk(
+        &mut self,
+        state: &mut State,
+        (id, byte): (PageId, u64),
+        (bytes, is_cut_short): &(Bytes, bool),
+        (end, wanted): (u64, &Wanted<'_>),
+        turn: &mut Turn<'_>,
+    ) -> Option<Vec<Found>> {
+        const DAMAGED: &str = "their entries cannot be verified";
+        let (page, part) = state.pages.of_history(id)?;
+        let (first, in_file) = (part.first, part.first + u64::from(page.in_file));
+        let is_last = *is_cut_short || byte + bytes.len() as u64 >= page.written;
+        let mut entries = Entries::new(id, byte, bytes, is_last);
+        let (mut found, mut addresses) = (Vec::<Found>::new(), LastAddress::default());
+        let mut left = state.work.portion();
+        self.at_least = 0;
+        for entry in entries.by_ref() {
+            let offset = first + u64::from(entry.index);
+            if offset < self.next {
+                continue;
+            }
+            self.skip_to(state, id, offset.min(in_file), DAMAGED, turn);
+            let has_body = found
+                .last()
+                .is_some_and(|it| it.message.body.large().is_some());
+            if offset >= end.min(in_file) || has_body || left == 0 {
+                self.resume = Some((id, entry.offset));
+                return Some(found);
+            }
+            state.work.spend(1);
+            (self.next, left) = (offset + 1, left - 1);
+            let time = entry.time()?;
+            let is_taken = match wanted.filter {
+                _ if time < self.not_before => false,
+                Some(takes) => takes(&entry.decode_shared(&mut addresses)?.message),
+                None => true,
+            };
+            if is_taken {
+                // A copy, because a message that shared the chunk would keep all of it in memory.
+                let message = entry.decode(&mut addresses)?.message;
+                found.push(Found {
+                    offset,
+                    time,
+                    message,
+                });
+            }
+        }
+        let resume = entries.resume();
+        self.resume = Some((id, resume.offset));
+        match is_last {
+            true => self.skip_to(state, id, in_file, DAMAGED, turn),
+            false => self.at_least = resume.at_least as u64,
+        }
+        Some(found)
+    }
+
+    /// Skips the messages before `to` as unreadable, if there are any. Each range is logged once.
+    #[inline]
+    fn skip_to(
+        &mut self,
+        state: &mut State,
+        page: PageId,
+        to: u64,
+        why: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.next >= to {
+            return;
+        }
+        let offsets = std::mem::replace(&mut self.next, to)..to;
+        let part = state.pages.get_mut(page).and_then(|it| it.history.as_mut());
+        let is_new = part.is_none_or(|part| {
+            let index = u32::try_from(offsets.start - part.first);
+            index.is_ok_and(|index| part.reported.insert(index))
+        });
+        if let Some(history) = state.histories.get(self.history).filter(|_| is_new) {
+            let event = HistoryEvent::Damaged {
+                address: Arc::clone(&history.bounds().address),
+                page,
+                offsets,
+                why: why.to_owned(),
+            };
+            turn.notices.push(Notice::History(event.into()));
+        }
+    }
+}
+
+/// An offset shortly before the first message of `time` or later. It is found in memory, by bisection.
+pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 {
+    let part_at = |offset| Some(state.pages.of_history(history.page_at(offset)?)?.1);
+    let (mut low, mut high) = (history.bounds().first, history.bounds().next);
+    while low < high {
+        let middle = low + (high - low) / 2;
+        match part_at(middle).is_none_or(|part| part.last_time < time) {
+            true => low = middle + 1,
+            false => high = middle,
+        }
+    }
+    let part = part_at(low).filter(|part| part.last_time >= time);
+    part.map_or(low, |part| {
+        part.first + u64::from(part.point(|it| it.time < time).index)
+    })
+}

@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Reading and deleting histories. [`paging::history`](crate::paging::history) appends to them.
+
+pub(crate) mod cursor;
+pub(crate) mod names;
+pub(crate) mod retention;
+pub(crate) mod streams;

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Lets programs that were written for RabbitMQ's streams name an address as they name a stream there.
+
+use std::sync::Arc;
+
+use hind_model::command::{
+    Command, ConsumerCommand, ResourceCommand, SessionCommand, UploadCommand,
+};
+use hind_model::history::stream::{self, StreamOptions};
+use hind_model::terminus::TerminusCommand;
+
+use crate::context::Context;
+
+/// The address that `/queues/NAME` or its like stands for. That needs `history-enabled` in an address setting, and no
+/// address of the whole name.
+fn aliased(cx: &Context, name: &str) -> Option<String> {
+    let address = stream::rabbitmq_queue(name)?;
+    let lookup = cx.settings.lookup_name(&address);
+    let history = cx.settings.address_settings.merged_history(&lookup);
+    let is_stream = history.enabled == Some(true) && cx.state.addresses.id(name).is_none();
+    is_stream.then_some(address)
+}
+
+/// Replaces such a name in a command. A consumer of it reads the stream, from `next` unless it says otherwise.
+#[inline(never)]
+pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
+    let send = match command {
+        Command::Send(_, send) => send,
+        Command::Terminus(_, TerminusCommand::Send(_, _, send)) => send,
+        Command::Upload(_, UploadCommand::Begin(begin)) => return resolve(cx, &mut begin.address),
+        Command::Session(_, SessionCommand::Room { address, .. })
+        | Command::Resource(
+            _,
+            ResourceCommand::Target { address, .. }
+            | ResourceCommand::CreateAddress { address, .. }
+            | ResourceCommand::QueryAddress { address },
+            _,
+        ) => return resolve(cx, address),
+        Command::Consumer(_, ConsumerCommand::Open(open)) => {
+            let name = match stream::split(&open.address) {
+                // A client that asks for a stream means its address, however history was turned on.
+                Some((name, options)) if cx.state.addresses.id(name).is_none() => {
+                    stream::rabbitmq_queue(name).map(|it| it + options)
+                }
+                Some(_) => None,
+                None => aliased(cx, &open.address).map(|it| StreamOptions::default().name(&it)),
+            };
+            open.address = name.map_or_else(|| Arc::clone(&open.address), Arc::from);
+            return;
+        }
+        _ => return,
+    };
+    if send.message.address.starts_with('/')
+        && let Some(address) = aliased(cx, &send.message.address)
+    {
+        Arc::make_mut(&mut send.message).address = address.into();
+    }
+}
+
+fn resolve(cx: &Context, name: &mut Arc<str>) {
+    if let Some(address) = aliased(cx, name) {
+        *name = address.into();
+    }
+}

@@ -1,0 +1,360 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Stream consumers. Each has a private queue, which is filled from a history as the consumer takes its messages.
+//!
+//! Credit, settlement, transactions and packet ids therefore work as for any consumer, in every protocol.
+
+mod open;
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::history::stream::{self, FILTER_VALUE, StreamOptions};
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::{Message, PropertiesBuilder, Value, properties};
+use hind_model::ordered::{OrderedMap, OrderedSet};
+use hind_model::selector::Selector;
+
+use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
+use crate::context::Context;
+use crate::notice::history::HistoryEvent;
+use crate::notice::{Notice, RateLimitedCondition};
+use crate::paging::Depager;
+use crate::queue::Queue;
+use crate::queue::role_filter::RoleFilter;
+use crate::storage::record::{HistoryId, HistoryRecord, Record};
+use crate::turn::Turn;
+
+/// The most reads in progress for all consumers together.
+const READS_MAX: usize = 4;
+/// The most bytes that all consumers together may leave unsettled. A quarter of `global-max-size` limits it too.
+const UNSETTLED_MAX: u64 = 256 * 1024 * 1024;
+/// The smallest read, and the least that a consumer may leave unsettled, however many consumers there are.
+const SHARE_MIN: u64 = 16 * 1024;
+
+/// All stream consumers, by their queues.
+#[derive(Debug, Default)]
+pub(crate) struct Streams {
+    readers: OrderedMap<QueueId, Box<Reader>>,
+    /// The readers of the named consumers, by the ids of their stored offsets.
+    named: OrderedMap<HistoryId, QueueId>,
+    /// Readers that can go on, in order of arrival.
+    runnable: VecDeque<QueueId>,
+    /// Readers that wait until fewer reads are in progress.
+    held: VecDeque<QueueId>,
+    /// Readers with a read in progress.
+    reading: Vec<QueueId>,
+    /// Readers that have reached the end of their history.
+    at_end: OrderedSet<(HistoryId, QueueId)>,
+    /// Readers without a consumer, whose acknowledgements are in open transactions.
+    closed: OrderedSet<QueueId>,
+    /// The number of readers of each history that has any.
+    counts: OrderedMap<HistoryId, usize>,
+    missed: RateLimitedCondition,
+}
+
+/// What fills the queue of one consumer.
+#[derive(Debug)]
+struct Reader {
+    cursor: Cursor,
+    filter: Filter,
+    /// The consumer's user.
+    user: Arc<str>,
+    /// The id of its stored offset.
+    offset: Option<HistoryId>,
+    /// Whether it is in `runnable`, `held`, `reading` or `at_end`.
+    is_listed: bool,
+}
+
+/// The messages that a consumer gets.
+#[derive(Debug)]
+struct Filter {
+    selector: Option<Selector>,
+    roles: Option<Box<RoleFilter>>,
+    options: StreamOptions,
+}
+
+impl Filter {
+    fn takes_all(&self) -> bool {
+        self.selector.is_none() && self.roles.is_none() && self.options.filter.is_empty()
+    }
+
+    fn takes(&self, message: &Message) -> bool {
+        self.has_value(message)
+            && self.selector.as_ref().is_none_or(|it| it.matches(message))
+            && self.roles.as_ref().is_none_or(|it| it.permits(message))
+    }
+
+    fn has_value(&self, message: &Message) -> bool {
+        let wanted = &self.options.filter;
+        if wanted.is_empty() {
+            return true;
+        }
+        let is_value =
+            |name: &str| name.strip_prefix(properties::ANNOTATION).unwrap_or(name) == FILTER_VALUE;
+        match message.all_properties().find(|(name, _)| is_value(name)) {
+            Some((_, value)) => wanted.iter().any(|it| **it == *value.to_text()),
+            None => self.options.match_unfiltered,
+        }
+    }
+}
+
+impl Streams {
+    /// Whether there is any stream consumer.
+    pub fn is_in_use(&self) -> bool {
+        !self.readers.is_empty()
+    }
+
+    /// Whether [`Streams::run`] can go on at once.
+    pub fn is_busy(&self, cx: &Context) -> bool {
+        !self.runnable.is_empty() || !cx.state.histories.grown.is_empty()
+    }
+
+    /// The number of page reads in progress.
+    pub fn reads(&self) -> usize {
+        self.reading.len()
+    }
+
+    /// The number of consumers of a history.
+    pub fn count_of(&self, history: HistoryId) -> usize {
+        self.counts.get(&history).copied().unwrap_or(0)
+    }
+
+    /// Whether a consumer uses this stored offset.
+    pub fn uses(&self, cx: &Context, offset: HistoryId) -> bool {
+        let queue = self.named.get(&offset);
+        let queue = queue.and_then(|id| cx.state.queues.get(*id));
+        queue.is_some_and(|it| !it.has_ended_stream(0))
+    }
+
+    /// Reacts to a change of a queue: more credit, a settlement, or the end of its consumer.
+    pub fn wake(&mut self, cx: &mut Context, id: QueueId) {
+        let share = self.share(cx);
+        let Some(reader) = self.readers.get_mut(&id) else {
+            return;
+        };
+        match cx.state.queues.get_mut(id) {
+            None => self.forget(id),
+            Some(queue) if queue.has_no_consumers() => drop(self.closed.insert(id)),
+            Some(queue) if !reader.is_listed && share.has_room(queue) => {
+                reader.is_listed = true;
+                set_loading(queue, true);
+                self.runnable.push_back(id);
+            }
+            Some(_) => {}
+        }
+    }
+
+    /// Passes a page read to the readers that wait for it.
+    pub fn page_read(&mut self, part: (PageId, u64), result: Result<(&Bytes, bool), &str>) {
+        let readers = &mut self.readers;
+        let is_served = |id: &mut QueueId| {
+            (readers.get_mut(id)).is_some_and(|it| it.cursor.page_read(part, result))
+        };
+        // These go first, so that their chunks leave memory.
+        for id in self.reading.extract_if(.., is_served) {
+            self.runnable.push_front(id);
+        }
+        self.release_held();
+    }
+
+    /// Fills the queues of the readers that can go on, as far as the work budget goes.
+    pub fn run(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
+        while let Some(history) = cx.state.histories.grown.pop() {
+            let waiting = (history, QueueId(0))..=(history, QueueId(u64::MAX));
+            while let Some(&(_, id)) = self.at_end.range(waiting.clone()).next() {
+                self.at_end.remove(&(history, id));
+                self.runnable.push_back(id);
+                if let Some(queue) = cx.state.queues.get_mut(id) {
+                    set_loading(queue, true);
+                }
+            }
+        }
+        if !self.closed.is_empty() {
+            self.end_closed(cx, turn);
+        }
+        while !cx.is_exhausted()
+            && let Some(id) = self.runnable.pop_front()
+        {
+            self.fill(cx, depager, id, turn);
+        }
+        self.release_held();
+    }
+
+    /// Takes one step for a reader, and lists it for the next.
+    fn fill(&mut self, cx: &mut Context, depager: &mut Depager, id: QueueId, turn: &mut Turn<'_>) {
+        let share = self.share(cx);
+        let (Some(reader), Some(queue)) = (self.readers.get_mut(&id), cx.state.queues.get_mut(id))
+        else {
+            return self.forget(id);
+        };
+        let Reader { cursor, filter, .. } = &mut **reader;
+        if !cursor.has_chunk() && !share.has_room(queue) {
+            reader.is_listed = false;
+            return set_loading(queue, false);
+        }
+        if self.reading.len() >= READS_MAX && cursor.needs_read(&cx.state) {
+            return self.held.push_back(id);
+        }
+        let takes = |message: &Message| filter.takes(message);
+        let wanted = Wanted {
+            end: u64::MAX,
+            bytes: share.read,
+            filter: (!filter.takes_all()).then_some(&takes),
+        };
+        match cursor.advance(&mut cx.state, depager, &wanted, turn) {
+            Step::Found(found) => {
+                Self::enqueue(cx, id, found, cursor.offset(), turn);
+                self.runnable.push_back(id);
+            }
+            Step::Deleted(offsets) => {
+                let consumer = filter.options.consumer.as_deref().map(Arc::from);
+                self.report_missed(cx, (id, consumer), offsets, turn);
+                self.runnable.push_back(id);
+            }
+            Step::Waiting => self.reading.push(id),
+            Step::End => {
+                self.at_end.insert((cursor.history(), id));
+                if let Some(queue) = cx.state.queues.get_mut(id) {
+                    set_loading(queue, false);
+                }
+            }
+        }
+    }
+
+    fn enqueue(cx: &mut Context, id: QueueId, found: Vec<Found>, read: u64, turn: &mut Turn<'_>) {
+        for Found {
+            offset, message, ..
+        } in found
+        {
+            let copy = MessageId(cx.new_id(turn));
+            cx.state.put_on(id, &delivered(message, copy, offset), 0, 0);
+            if let Some(progress) = cx.state.queues.get_mut(id).and_then(Queue::stream_mut) {
+                progress.add(copy, offset);
+            }
+            cx.make_ready(id, copy, turn.now);
+        }
+        let progress = cx.state.queues.get_mut(id).and_then(Queue::stream_mut);
+        if let Some(stored) = progress.and_then(|it| it.read_up_to(read)) {
+            let record = Record::History(HistoryRecord::Offset(stored));
+            cx.commit(None, &[record], false, turn);
+        }
+    }
+
+    fn report_missed(
+        &mut self,
+        cx: &Context,
+        (id, consumer): (QueueId, Option<Arc<str>>),
+        offsets: Range<u64>,
+        turn: &mut Turn<'_>,
+    ) {
+        let pause = std::time::Duration::from_secs(1);
+        let is_logged = self.missed.begins(turn.now.monotonic, pause);
+        self.missed.ends();
+        if let Some(queue) = cx.state.queues.get(id).filter(|_| is_logged) {
+            let event = HistoryEvent::Missed {
+                address: Arc::clone(queue.address_name()),
+                consumer,
+                offsets,
+            };
+            turn.notices.push(Notice::History(event.into()));
+        }
+    }
+
+    /// Removes the queues of closed consumers whose transactions have ended.
+    fn end_closed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        for id in self.closed.clone() {
+            cx.spend(1);
+            let queue = cx.state.queues.get(id);
+            if queue.is_none_or(|it| it.has_ended_stream(0)) {
+                cx.state.remove_queue(id, turn.storage.live());
+                self.forget(id);
+            }
+        }
+    }
+
+    fn forget(&mut self, id: QueueId) {
+        let Some(reader) = self.readers.remove(&id) else {
+            return;
+        };
+        let history = reader.cursor.history();
+        match self.count_of(history) {
+            ..=1 => self.counts.remove(&history),
+            count => self.counts.insert(history, count - 1),
+        };
+        self.at_end.remove(&(history, id));
+        self.closed.remove(&id);
+        self.reading.retain(|it| *it != id);
+        if let Some(offset) = reader.offset.filter(|it| self.named.get(it) == Some(&id)) {
+            self.named.remove(&offset);
+        }
+        self.release_held();
+    }
+
+    fn release_held(&mut self) {
+        let free = READS_MAX.saturating_sub(self.reading.len());
+        self.runnable
+            .extend(self.held.drain(..free.min(self.held.len())));
+    }
+
+    /// What each reader may take of the memory.
+    fn share(&self, cx: &Context) -> Share {
+        let each = cx.share_of_memory(4, UNSETTLED_MAX) / self.readers.len().max(1) as u64;
+        Share {
+            read: (each / 8).clamp(SHARE_MIN, CHUNK),
+            unsettled: each.max(SHARE_MIN),
+        }
+    }
+}
+
+/// The memory of one reader, in bytes.
+#[derive(Clone, Copy, Debug)]
+struct Share {
+    read: u64,
+    unsettled: u64,
+}
+
+impl Share {
+    /// Whether more is read for a queue. A large body that waits there outlasts retention, so there is at most one.
+    fn has_room(self, queue: &Queue) -> bool {
+        let (all, delivering) = (queue.held(), queue.delivering());
+        queue.consumers().values().any(|it| it.can_receive())
+            && queue.ready_bytes() < self.read
+            && all.large_bytes == delivering.large_bytes
+            && delivering.all.bytes < self.unsettled
+    }
+}
+
+fn set_loading(queue: &mut Queue, is_loading: bool) {
+    if let Some(progress) = queue.stream_mut() {
+        progress.is_loading = is_loading;
+    }
+}
+
+/// The copy of a message that a consumer gets. It neither expires nor has a priority, because queues and clients would
+/// otherwise drop it or change the order.
+fn delivered(mut message: Arc<Message>, id: MessageId, offset: u64) -> Arc<Message> {
+    const USUAL: u8 = 4;
+    let copy = Arc::make_mut(&mut message);
+    let is_own = |name: &str| name.ends_with(stream::OFFSET) || name.ends_with(stream::PRIORITY);
+    if copy.carried().any(|(name, _)| is_own(name)) {
+        // Its producer has read it from a stream.
+        let annotation = format!("{}{}", properties::ANNOTATION, stream::OFFSET);
+        let names = [stream::OFFSET, stream::PRIORITY, &annotation];
+        copy.set_broker_properties(&names.map(|name| (name, None)));
+    }
+    let mut own = PropertiesBuilder::with_capacity(copy.properties.encoded().len() + 32);
+    own.extend(&copy.properties, |_| true);
+    own.push(stream::OFFSET, Value::Long(offset.cast_signed()));
+    if copy.priority != USUAL {
+        own.push(stream::PRIORITY, Value::Int(copy.priority.into()));
+    }
+    (copy.id, copy.priority, copy.properties) = (id, USUAL, own.finish());
+    copy.set_expiration(0);
+    if let (address, Some(_)) = split_fqqn(&copy.address) {
+        copy.address = address.into();
+    }
+    message
+}

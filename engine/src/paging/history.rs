@@ -1,0 +1,249 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Adds routed messages to the open pages of their histories. From there on, these are written and sealed like all pages.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::history::settings::HistorySettings;
+use hind_model::id::{AddressId, PageId};
+use hind_model::message::Message;
+use hind_model::site::mirror::is_mirror_queue;
+
+use super::PageStore;
+use super::store::make_visible;
+use crate::address::histories::{History, HistoryLink, OpenPage};
+use crate::address::pages::Stage;
+use crate::context::Context;
+use crate::gate::Held;
+use crate::notice::history::HistoryEvent;
+use crate::notice::{Notice, RateLimitedCondition};
+use crate::settings::ClusteredSettings;
+use crate::settings::store_and_forward::is_store_and_forward;
+use crate::state::State;
+use crate::storage::Level;
+use crate::storage::file::FIRST_HISTORY_PAGE;
+use crate::storage::record::{
+    HistoryBounds, HistoryId, HistoryPlace, HistoryRecord, PagePlace, Record,
+};
+use crate::turn::Turn;
+
+/// Retention deletes whole pages, so a page holds at most this part of what a limit allows.
+const PAGES_PER_LIMIT: u64 = 8;
+/// The most memory for the names and records of all histories and stored offsets, in bytes.
+pub(crate) const WEIGHT_MAX: u64 = 64 * 1024 * 1024;
+/// The least time between two warnings of one kind.
+pub(crate) const WARNING_PAUSE: Duration = Duration::from_secs(60);
+
+/// What the [`PageStore`] keeps about histories.
+#[derive(Debug, Default)]
+pub(crate) struct Appends {
+    /// The first place that this turn has assigned in each page.
+    first_places: Vec<PagePlace>,
+    /// Whether the other broker of the pair cannot read histories.
+    is_peer_older: bool,
+    suspended: RateLimitedCondition,
+    too_many: RateLimitedCondition,
+    /// The histories whose limits retention is to check.
+    pub to_review: Vec<HistoryId>,
+}
+
+/// The history settings of an address. The broker's own addresses keep none.
+pub(crate) fn history_settings(settings: &ClusteredSettings, address: &str) -> HistorySettings {
+    let matches = &settings.address_settings;
+    let mut history = matches.history_for(&settings.lookup_name(address));
+    let management = &settings.management;
+    history.enabled &= !(address.starts_with("$.artemis.internal.")
+        || address.starts_with("$sys.")
+        || address.starts_with("ActiveMQ.Advisory.")
+        || [&*management.address, &*management.notification_address].contains(&address)
+        || is_store_and_forward(settings, address)
+        || is_mirror_queue(address));
+    history
+}
+
+impl PageStore {
+    /// Sets whether the other broker of the pair was of an older release when it was last in sync.
+    pub(crate) fn set_pair_level(&mut self, level: Level) {
+        self.appends.is_peer_older = level < Level::THIRD;
+    }
+
+    /// Assigns the next offset of an address's history to a message, if it belongs there. The caller must commit the entry.
+    #[inline]
+    pub(crate) fn history_place(
+        &mut self,
+        cx: &mut Context,
+        address: AddressId,
+        message: &Message,
+        turn: &mut Turn<'_>,
+    ) -> Option<Box<HistoryPlace>> {
+        match message.durable && cx.settings.address_settings.has_history() {
+            true => self.reserve_in_history(cx, address, turn),
+            false => None,
+        }
+    }
+
+    #[inline(never)]
+    fn reserve_in_history(
+        &mut self,
+        cx: &mut Context,
+        address: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Option<Box<HistoryPlace>> {
+        let id = match cx.state.addresses.get(address)?.history {
+            HistoryLink::On(id) => id,
+            HistoryLink::Off => return None,
+            HistoryLink::Unknown => self.link_history(cx, address, turn)?,
+        };
+        let (wall, State { pages, .. }) = (turn.now.wall, &cx.state);
+        let open = cx.state.histories.get(id)?.open;
+        let takes = |open: &OpenPage| {
+            let page = pages.get(open.id).filter(|it| it.stage == Stage::Open);
+            wall <= open.time_max && page.is_some_and(|it| it.history_bytes() < open.bytes_max)
+        };
+        let page = match open.filter(takes) {
+            Some(open) => open.id,
+            None => self.begin_history_page(cx, (id, address), turn)?,
+        };
+        let state = &mut cx.state;
+        let (at, page) = (state.histories).reserve((id, page), wall, &mut state.pages);
+        if !std::mem::replace(&mut page.has_new_entries, true) {
+            page.held.insert(at.place.index);
+            self.appends.first_places.push(at.place);
+        }
+        Some(Box::new(at))
+    }
+
+    /// Finds or creates the history of an address, and notes the result in the address.
+    #[cold]
+    fn link_history(
+        &mut self,
+        cx: &mut Context,
+        address: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Option<HistoryId> {
+        let record = &cx.state.addresses.get(address)?.record;
+        let name = Arc::clone(&record.name);
+        let id = match !record.temporary && history_settings(&cx.state.settings(), &name).enabled {
+            true => Some(self.ensure_history(cx, &name, turn)?),
+            false => None,
+        };
+        cx.state.addresses.get_mut(address)?.history = id.map_or(HistoryLink::Off, HistoryLink::On);
+        id
+    }
+
+    /// The history of an address, which is created unless the pair's level or the number of histories forbids that.
+    pub(crate) fn ensure_history(
+        &mut self,
+        cx: &mut Context,
+        address: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Option<HistoryId> {
+        if let Some(history) = cx.state.histories.named(address) {
+            return Some(history.bounds().id);
+        }
+        let (appends, now) = (&mut self.appends, turn.now.monotonic);
+        if appends.is_peer_older && !turn.storage.allows(Level::THIRD) {
+            let is_new = appends.suspended.begins(now, WARNING_PAUSE);
+            (turn.notices)
+                .extend(is_new.then_some(Notice::History(HistoryEvent::Suspended.into())));
+            return None;
+        }
+        if cx.state.histories.weight() >= WEIGHT_MAX {
+            let event = || Notice::History(HistoryEvent::TooMany(address.clone()).into());
+            let is_new = appends.too_many.begins(now, WARNING_PAUSE);
+            turn.notices.extend(is_new.then(event));
+            return None;
+        }
+        appends.too_many.ends();
+        let bounds = HistoryBounds {
+            id: HistoryId(cx.new_id(turn)),
+            address: Arc::clone(address),
+            ..HistoryBounds::default()
+        };
+        let id = bounds.id;
+        let record = Record::History(HistoryRecord::Bounds(bounds));
+        cx.commit(None, &[record], false, turn);
+        Some(id)
+    }
+
+    /// Closes the newest page of a history, and returns the id of the next.
+    #[cold]
+    fn begin_history_page(
+        &mut self,
+        cx: &mut Context,
+        (history, address): (HistoryId, AddressId),
+        turn: &mut Turn<'_>,
+    ) -> Option<PageId> {
+        if let Some(newest) = cx.state.histories.get(history)?.page_at(u64::MAX) {
+            self.close_page(&mut cx.state, newest);
+        }
+        let id = PageId(FIRST_HISTORY_PAGE.0 + cx.new_id(turn));
+        let address = cx.state.addresses.get(address)?;
+        let settings = history_settings(&cx.settings, &address.record.name);
+        let retention = cx.settings.address_settings.retention();
+        let limits = [
+            settings.max_bytes,
+            retention.and_then(|it| it.storage_limit),
+        ];
+        let parts = limits.into_iter().flatten().map(|it| it / PAGES_PER_LIMIT);
+        let age = settings.max_age.map(|it| it.as_millis().try_into());
+        let span = age.map_or(u64::MAX, |it| it.unwrap_or(u64::MAX) / PAGES_PER_LIMIT);
+        let open = OpenPage {
+            id,
+            bytes_max: parts.fold(address.settings.page_size_bytes, u64::min),
+            time_max: turn.now.wall.saturating_add(span),
+        };
+        cx.state.histories.get_mut(history)?.open = Some(open);
+        self.appends.to_review.push(history);
+        Some(id)
+    }
+
+    /// Whether [`PageStore::finish_entries`] has work.
+    pub(crate) fn has_new_entries(&self) -> bool {
+        !self.appends.first_places.is_empty()
+    }
+
+    /// At the end of a turn: has its entries written, and shown to readers once they are durable. An offset that a reader has
+    /// seen must never be given to another message, so they are synced even if their own messages need not be.
+    pub(crate) fn finish_entries(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        if cx.settings.sync_non_transactional && cx.settings.sync_transactional {
+            turn.storage.sync_collected();
+        }
+        let position = turn.storage.appended();
+        for place in self.appends.first_places.drain(..) {
+            let Some(page) = cx.state.pages.get_mut(place.page) else {
+                continue;
+            };
+            page.has_new_entries = false;
+            let history = page.history.as_ref();
+            let history = history.and_then(|it| cx.state.histories.get(it.history));
+            let is_over = |it: &&History| it.settings.max_bytes.is_some_and(|max| it.bytes() > max);
+            let over = history.filter(is_over).map(|it| it.bounds().id);
+            self.appends.to_review.extend(over);
+            self.unwritten.insert(place.page);
+            self.touched.insert(place.page);
+            match cx.gate.is_open(position) {
+                true => make_visible(cx, place),
+                false => drop(cx.gate.hold(position, Held::Paged(place))),
+            }
+        }
+    }
+
+    /// Logs the sealed pages of histories that have no file. Their reads are not retried.
+    pub(super) fn report_missing(state: &mut State, files: &[PageId], turn: &mut Turn<'_>) {
+        let sealed = state.pages.of_histories();
+        let sealed = sealed.filter(|(_, page)| page.stage == Stage::Sealed);
+        let missing = sealed.map(|(id, _)| id);
+        let missing = Vec::from_iter(missing.filter(|id| files.binary_search(id).is_err()));
+        for id in &missing {
+            if let Some(page) = state.pages.get_mut(*id) {
+                page.damaged = true;
+            }
+        }
+        if let Some(&first) = missing.first() {
+            let files = missing.len();
+            let event = HistoryEvent::Missing { files, first };
+            turn.notices.push(Notice::History(event.into()));
+        }
+    }
+}

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The private queue of a stream consumer, which holds the messages that have been read for it from a history.
+
+use hind_model::id::MessageId;
+use hind_model::ordered::OrderedMap;
+
+use super::Queue;
+use crate::storage::record::StoredOffset;
+
+/// How far a stream consumer has got.
+#[derive(Debug, Default)]
+pub(crate) struct StreamProgress {
+    /// Whether more messages may come without any action of a client.
+    pub is_loading: bool,
+    /// What is stored for a named consumer.
+    stored: Option<StoredOffset>,
+    /// The offsets of the messages on the queue, for a named consumer. They ascend with the ids.
+    pending: OrderedMap<MessageId, u64>,
+    /// Every message before this offset has been put on the queue or passed over.
+    read: u64,
+}
+
+impl StreamProgress {
+    pub fn new(stored: Option<StoredOffset>) -> Self {
+        Self {
+            is_loading: true,
+            stored,
+            ..Self::default()
+        }
+    }
+
+    /// Notes a message that is put on the queue.
+    pub fn add(&mut self, message: MessageId, offset: u64) {
+        if self.stored.is_some() {
+            self.pending.insert(message, offset);
+        }
+    }
+
+    /// Notes how far the history has been read. Returns the offset to store, once a filter has passed over many messages.
+    pub fn read_up_to(&mut self, offset: u64) -> Option<StoredOffset> {
+        // A consumer that starts at a time knows its exact offset only after its first read.
+        let is_first = std::mem::replace(&mut self.read, offset) == 0;
+        self.advance(if is_first { 1 } else { 1_000 })
+    }
+
+    /// Notes that a message has left the queue. Returns the offset to store, if that has changed.
+    pub fn remove(&mut self, message: MessageId) -> Option<StoredOffset> {
+        self.pending.remove(&message)?;
+        self.advance(1)
+    }
+
+    fn advance(&mut self, at_least: u64) -> Option<StoredOffset> {
+        let stored = self.stored.as_mut()?;
+        let first = self.pending.first_key_value();
+        let offset = first.map_or(self.read, |(_, offset)| *offset);
+        (offset >= stored.offset.saturating_add(at_least)).then(|| {
+            stored.offset = offset;
+            stored.clone()
+        })
+    }
+}
+
+impl Queue {
+    /// Whether it is the queue of a stream consumer. Such a queue has no address, and cannot be found by its name.
+    pub(crate) fn is_stream(&self) -> bool {
+        self.stream.is_some()
+    }
+
+    pub(crate) fn stream(&self) -> Option<&StreamProgress> {
+        self.stream.as_deref()
+    }
+
+    pub(crate) fn stream_mut(&mut self) -> Option<&mut StreamProgress> {
+        self.stream.as_deref_mut()
+    }
+
+    /// Makes a new queue that of a stream consumer.
+    pub(crate) fn into_stream(mut self, progress: StreamProgress) -> Self {
+        self.stream = Some(Box::new(progress));
+        self
+    }
+
+    /// Whether it is a stream's queue without a consumer, whose offset no open transaction can advance any more. `returned`
+    /// of its deliveries are about to come back.
+    pub(crate) fn has_ended_stream(&self, returned: usize) -> bool {
+        let is_transacted = self.delivering.all.messages > returned as u64;
+        let has_ended = |it: &StreamProgress| !(is_transacted && it.stored.is_some());
+        self.has_no_consumers() && self.stream().is_some_and(has_ended)
+    }
+}
