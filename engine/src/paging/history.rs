@@ -121,9 +121,10 @@ impl PageStore {
         address: AddressId,
         turn: &mut Turn<'_>,
     ) -> Option<HistoryId> {
-        let record = &cx.state.addresses.get(address)?.record;
-        let name = Arc::clone(&record.name);
-        let id = match !record.temporary && history_settings(&cx.state.settings(), &name).enabled {
+        let name = Arc::clone(&cx.state.addresses.get(address)?.record.name);
+        let id = match !cx.state.is_temporary_destination(&name)
+            && history_settings(&cx.state.settings(), &name).enabled
+        {
             true => Some(self.ensure_history(cx, &name, turn)?),
             false => None,
         };

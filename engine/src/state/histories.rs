@@ -31,6 +31,16 @@ impl State {
         })
     }
 
+    /// Whether an address is a temporary queue or topic, which keeps no history. The address of an ordinary topic is temporary
+    /// too if a non-durable subscriber has created it, but has no queue of its own name.
+    pub(crate) fn is_temporary_destination(&self, name: &str) -> bool {
+        let is_temporary = self
+            .addresses
+            .named(name)
+            .is_some_and(|it| it.record.temporary);
+        is_temporary && self.queues.named(name).is_some()
+    }
+
     /// Adds the private queue of a stream consumer.
     pub(crate) fn put_stream(&mut self, queue: Queue) {
         self.queues.insert(queue);

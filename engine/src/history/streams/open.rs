@@ -90,7 +90,7 @@ impl Streams {
         let is_plain = !cx.settings.wildcard.is_wildcard(address) && !address.contains("::");
         let may_exist = cx.state.addresses.named(address).map_or_else(
             || cx.settings_for(address).auto_create_addresses,
-            |it| !it.record.temporary,
+            |_| !cx.state.is_temporary_destination(address),
         );
         if !(is_plain && may_exist && history_settings(&cx.settings, address).enabled) {
             return Err(Refusal::NoHistory(Arc::clone(address)));
