@@ -159,12 +159,15 @@ impl Retention {
         if let Some(at) = history.due.take() {
             self.due.remove(&(at, id));
         }
+        // One deletion is allowed whatever the budget, so that every review makes progress.
+        let mut may_delete = true;
         let due = loop {
             let due = (cx.state.histories.get(id)).and_then(|it| deletion_time(&cx.state, it));
-            if due.is_none_or(|at| at > turn.now.wall) || cx.is_exhausted() {
+            if due.is_none_or(|at| at > turn.now.wall) || !may_delete {
                 break due;
             }
             delete_oldest_page(cx, id, turn);
+            may_delete = !cx.is_exhausted();
         };
         let Some(history) = cx.state.histories.get_mut(id) else {
             return;

@@ -343,6 +343,9 @@ impl PageStore {
         if page.is_none_or(|page| page.stage != Stage::Sealing) {
             return;
         }
+        // The header of the file counts against the limit of a history from now on.
+        let history = page.and_then(|it| it.history.as_ref());
+        self.appends.to_review.extend(history.map(|it| it.history));
         if let Some(record) = cx.state.sealed_page_record(id) {
             cx.commit(None, &[record], false, turn);
         }
