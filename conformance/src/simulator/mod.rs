@@ -27,6 +27,7 @@ pub mod core;
 pub mod counters;
 pub mod disk;
 pub mod hints;
+pub mod history;
 pub mod limits;
 pub mod model;
 pub mod mqtt;

@@ -100,6 +100,8 @@ impl Socket {
     }
 }
 
+/// So many turns for one input mean that a deadline stays due.
+const TURNS_MAX: u32 = 50_000;
 /// The time that a client has for its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The handshake timeout of a pair: a broker that has just lost its replica cannot answer until it is sure of the loss.
@@ -140,16 +142,23 @@ impl Process {
         limits: Option<&Limits>,
         pair: Option<(PairSettings, PairOptions)>,
     ) -> Self {
+        Self::with_settings(seed, events_first, settings::node(limits), pair)
+    }
+
+    /// The same with any settings.
+    pub fn with_settings(
+        seed: u128,
+        events_first: bool,
+        settings: Settings,
+        pair: Option<(PairSettings, PairOptions)>,
+    ) -> Self {
         let handshake_timeout = match pair {
             Some(_) => HANDSHAKE_TIMEOUT_OF_PAIR,
             None => HANDSHAKE_TIMEOUT,
         };
         let (pair, options) = pair.unzip();
         let options = options.unwrap_or_default();
-        let settings = Settings {
-            pair,
-            ..settings::node(limits)
-        };
+        let settings = Settings { pair, ..settings };
         let work_budget = turn_work::budget(seed);
         Self {
             node: Node::new(settings, Seed(seed))
@@ -208,7 +217,10 @@ impl Process {
     /// command to take effect when it arrives.
     fn run_turns(&mut self, now: Now, input: Input) {
         let (now, mut next) = (self.node_time(now), Some(input));
+        let mut turns = 0;
         while let Some(input) = next {
+            turns += 1;
+            assert!(turns < TURNS_MAX, "a background job makes no progress");
             let before = (self.node.activation().serves()).then(|| self.node.engine().work_done());
             self.node.handle(now, input, &mut self.effects);
             if let Some(before) = before.filter(|_| self.node.activation().serves()) {

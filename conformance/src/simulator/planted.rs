@@ -69,11 +69,17 @@ pub enum Planted {
     ElectsReplacedReplica,
     /// The host drops `ClosesPort`. The same as an active broker that takes its replica's closed port for a proof of death.
     TakesClosedPortForDeath,
+    /// In what recovery reads, every stored offset is 0. The same as a broker that keeps them only in memory.
+    ForgetsStoredOffsets,
+    /// In what recovery reads, the messages of open pages have the next higher offset. The same as a broker that counts them anew.
+    ShiftsHistoryOffsets,
+    /// The broker is told twice the limit that its histories are held to. The same as retention that runs late.
+    KeepsHistoryTooLong,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 25] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -96,6 +102,9 @@ impl Planted {
         Self::MirrorSkipsAcknowledgements,
         Self::ElectsReplacedReplica,
         Self::TakesClosedPortForDeath,
+        Self::ForgetsStoredOffsets,
+        Self::ShiftsHistoryOffsets,
+        Self::KeepsHistoryTooLong,
     ];
 
     /// Whether it shows only where messages go to pages.
@@ -150,6 +159,14 @@ impl Planted {
         )
     }
 
+    /// Whether it shows only where addresses keep histories.
+    pub fn is_of_histories(self) -> bool {
+        matches!(
+            self,
+            Self::ForgetsStoredOffsets | Self::ShiftsHistoryOffsets | Self::KeepsHistoryTooLong
+        )
+    }
+
     /// Changes what recovery reads of a segment.
     pub fn corrupt(self, segment: Segment, content: &mut [u8]) {
         match self {
@@ -167,7 +184,14 @@ impl Planted {
             | Self::ConfirmsBeforeStoring
             | Self::MirrorSkipsAcknowledgements
             | Self::ElectsReplacedReplica
-            | Self::TakesClosedPortForDeath => {}
+            | Self::TakesClosedPortForDeath
+            | Self::KeepsHistoryTooLong => {}
+            Self::ForgetsStoredOffsets => {
+                change_numbers(segment, content, (journal::STORED_OFFSET, 16), |_| 0)
+            }
+            Self::ShiftsHistoryOffsets => {
+                change_numbers(segment, content, (journal::HISTORY_ENTRY, 8), |it| it + 1)
+            }
             Self::ForgetsAcknowledgements
             | Self::ForgetsPageAcknowledgements
             | Self::ForgetsPacketsSent
@@ -199,6 +223,23 @@ impl Planted {
                     journal::make_whole(content, &record);
                 }
             }
+        }
+    }
+}
+
+/// Changes the number at one place in the payload of every record of a kind.
+fn change_numbers(
+    segment: Segment,
+    content: &mut [u8],
+    (kind, at): (u8, usize),
+    change: fn(u64) -> u64,
+) {
+    for record in journal::records(segment, content) {
+        if record.kind == kind
+            && let Some(number) = content[record.payload()][at..].first_chunk_mut()
+        {
+            *number = change(u64::from_le_bytes(*number)).to_le_bytes();
+            journal::make_whole(content, &record);
         }
     }
 }

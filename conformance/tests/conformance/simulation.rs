@@ -5,6 +5,8 @@
 //! By default a test runs seeds only until nine tenths of the events that it names have happened, because the rest may
 //! take hundreds. With `HIND_LONG_TESTS=1` it runs all seeds of `tested_seeds.txt`, and demands every event.
 
+mod histories;
+
 use std::ops::Range;
 use std::panic::catch_unwind;
 
@@ -578,8 +580,9 @@ fn violation(seed: u64, planted: Planted) -> Option<Violation> {
 
 #[test]
 fn planted_bugs_are_found() {
-    let has_own_test =
-        |it: &Planted| it.is_of_amqp_pairs() || it.is_of_clusters() || it.is_of_sets();
+    let has_own_test = |it: &Planted| {
+        it.is_of_amqp_pairs() || it.is_of_clusters() || it.is_of_sets() || it.is_of_histories()
+    };
     for planted in Planted::ALL.into_iter().filter(|it| !has_own_test(it)) {
         let (first, budget) = match planted.is_in_pages() {
             true => (Limits::FIRST_SEED, PLANTED_IN_PAGES_BUDGET),

@@ -80,6 +80,16 @@ pub fn within_limits(process: &Process, model: &Model) -> Result<(), Violation> 
             "{not_paged} bytes are in memory beside what was read from pages, instead of {most}"
         ));
     }
+    let unwritten = state
+        .pages
+        .of_histories()
+        .map(|(_, page)| page.unwritten_bytes);
+    let unwritten: u64 = unwritten.sum();
+    if process.node().is_running_jobs() && unwritten > most {
+        return broken(format!(
+            "{unwritten} bytes of histories are in memory, where {most} may be"
+        ));
+    }
     // Addresses that page leave a quarter to those that cannot.
     if let Some(limit) = limit
         && could_be_paged > limit / 4 * 3 + at_once(model)
@@ -166,6 +176,9 @@ fn what_is_read(queue: &Queue, state: &State) -> Result<(), Violation> {
 /// Segments that the journal may hold beyond twice its live bytes: the one being written, and the one being compacted.
 const SEGMENTS_SPARE: u64 = 2;
 
+/// What the engine counts for a queue beside its name, in bytes.
+const QUEUE_WEIGHT: u64 = 1_024;
+
 /// Checks an idle broker, after every queue that certainly exists has been drained and every client has left.
 ///
 /// # Errors
@@ -198,6 +211,15 @@ pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Viol
                 queue.cursor
             ));
         }
+    }
+    // The queue of a stream consumer has no name to be listed by, but it has a weight.
+    let queues = &engine.state().queues;
+    let listed: u64 = queues
+        .iter()
+        .map(|it| it.name().len() as u64 + QUEUE_WEIGHT)
+        .sum();
+    if queues.weight() != listed {
+        return broken("the queue of a stream consumer is left".to_owned());
     }
     pages_at_rest(process, disk, in_doubt)?;
     let footprint = process.node().storage().footprint();

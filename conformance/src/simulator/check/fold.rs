@@ -61,6 +61,7 @@ fn lines(state: &State) -> Vec<String> {
         }
     }
     lines.extend(state.page_lines());
+    lines.extend(state.histories.lines(&state.pages));
     lines.extend(state.prepared.lines());
     for (address, age, id) in state.duplicates.iter() {
         lines.push(format!("{address} {age} {id:?}"));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Checks that an idle broker has a file for each large message on a queue, and no others except those set aside.
+//! Checks that an idle broker has a file for each large message on a queue or in a history, and no others except those set aside.
 
 use std::collections::BTreeSet;
 
@@ -18,9 +18,11 @@ pub fn at_rest(process: &Process, disk: &Disk) -> Result<u64, Violation> {
     let engine = process.node().engine();
     let on_queues = engine.state().queues.iter();
     let on_queues = on_queues.flat_map(|queue| queue.sorted());
+    let in_histories = engine.state().pages.of_histories();
     let needed: BTreeSet<LargeId> = on_queues
         .filter_map(|(_, entry)| entry.message.body.large())
         .map(|body| body.id)
+        .chain(in_histories.flat_map(|(_, page)| page.large()))
         .collect();
     let counted = engine.state().large_bodies();
     if !counted.is_superset(&needed) || (engine.state().pages.is_empty() && counted != needed) {

@@ -5,6 +5,7 @@ pub mod bounded_memory;
 pub mod duplicates;
 pub mod fold;
 pub mod groups;
+pub mod history_files;
 pub mod large_files;
 pub mod late_answers;
 pub mod no_loss;

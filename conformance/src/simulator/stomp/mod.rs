@@ -10,6 +10,7 @@ mod receive;
 mod send;
 pub mod workload;
 
+pub(super) use receive::uid_of;
 pub use send::FORBIDDEN;
 
 use std::collections::BTreeMap;

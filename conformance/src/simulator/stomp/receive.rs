@@ -220,7 +220,8 @@ impl Client {
     }
 }
 
-fn uid_of(frame: &Frame) -> Option<Uid> {
+/// The message that a MESSAGE frame carries.
+pub fn uid_of(frame: &Frame) -> Option<Uid> {
     match frame.header("uid") {
         Some(text) => text.parse().ok().map(Uid),
         None => Message::read_uid(&frame.body),

@@ -79,6 +79,7 @@ impl World {
             self.machine.disk.armed.hit(Fault::NearlyFull);
             let after = self.random.between(500_000, 5_000_000);
             self.later(after, WorldEvent::Room(self.machine.incarnation));
+            self.note_short_disk(true);
             self.execute_actions()?;
         }
         Ok(())
@@ -89,7 +90,9 @@ impl World {
         match &mut self.machine.process {
             Some(process) if incarnation == self.machine.incarnation => {
                 process.usage(now, DISK_FREE);
-                self.execute_actions()
+                self.execute_actions()?;
+                self.note_short_disk(false);
+                Ok(())
             }
             _ => Ok(()),
         }

@@ -9,6 +9,7 @@ mod arbiter;
 mod core;
 mod fault_injection;
 mod hints;
+mod histories;
 mod layout;
 mod loss;
 mod machine;
@@ -28,6 +29,7 @@ use self::amqp::Amqp;
 use self::arbiter::{Arbiter, Step};
 use self::core::Core;
 use self::hints::{Brokers, Hints};
+use self::histories::Histories;
 use self::layout::{Layout, isolation_of};
 use self::machine::Machine;
 use self::mqtt::Mqtt;
@@ -130,6 +132,7 @@ struct World {
     core: Core,
     amqp: Amqp,
     hints: Hints,
+    histories: Option<Histories>,
     links: BTreeMap<LinkId, Link>,
     last_link: u64,
     /// The current machine; see [`machine`].
@@ -200,6 +203,7 @@ impl World {
             core: Core::of(kind),
             amqp: Amqp::of(kind),
             hints: Hints::new(options.seed, layout.machines),
+            histories: Histories::of(options.seed, pace, &mut random),
             links: BTreeMap::new(),
             last_link: 0,
             machine: Machine::new(0, disk),
@@ -364,6 +368,10 @@ impl World {
     /// Runs one step of a client.
     fn act(&mut self, client: usize) -> Result<(), Violation> {
         match protocol_of(client) {
+            (Protocol::Stomp, histories::FIRST..) => {
+                self.reader_act(client);
+                Ok(())
+            }
             (Protocol::Stomp, number) => self.stomp_act(number),
             (Protocol::Mqtt, number) => self.mqtt_act(number),
             (Protocol::Core, number) => {
@@ -388,6 +396,7 @@ impl World {
             return Ok(());
         };
         match protocol_of(link.client) {
+            (Protocol::Stomp, histories::FIRST..) => self.reader_arrive(link.client, bytes),
             (Protocol::Stomp, number) => self.stomp_arrive(number, bytes),
             (Protocol::Mqtt, number) => self.mqtt_arrive(number, bytes),
             (Protocol::Core, number) => self.core_arrive(number, bytes),
@@ -401,6 +410,10 @@ impl World {
             return Ok(());
         };
         match protocol_of(link.client) {
+            (Protocol::Stomp, histories::FIRST..) => {
+                self.reader_closed(link.client, id);
+                Ok(())
+            }
             (Protocol::Stomp, number) => self.stomp_closed(number, id, link.is_cut()),
             (Protocol::Mqtt, number) => self.mqtt_closed(number, id, link.end()),
             (Protocol::Core, number) => self.core_closed(number, id, link.is_cut()),
@@ -446,7 +459,7 @@ fn concerns_process(event: &WorldEvent) -> bool {
     )
 }
 
-/// A client's protocol, and its index among the clients of that protocol.
+/// A client's protocol, and its index among the clients of that protocol. Readers of histories keep their numbers.
 fn protocol_of(client: usize) -> (Protocol, usize) {
     let behind_others = [
         (amqp::FIRST, Protocol::Amqp),
@@ -455,7 +468,7 @@ fn protocol_of(client: usize) -> (Protocol, usize) {
     ];
     let found = behind_others
         .into_iter()
-        .find(|(first, _)| client >= *first);
+        .find(|(first, _)| (*first..histories::FIRST).contains(&client));
     found.map_or((Protocol::Stomp, client), |(first, protocol)| {
         (protocol, client - first)
     })

@@ -2,6 +2,7 @@
 //! Traces requests for page and large-message files, and tells the model which messages a damaged file held.
 
 use bytes::Bytes;
+use hind_engine::storage::file::is_history;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::record::LastAddress;
 use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
@@ -88,6 +89,8 @@ impl World {
     pub(super) fn account_for_damage(&mut self) {
         for (name, content) in self.machine.disk.bulk.take_before_damage() {
             let page = match name {
+                // The broker must report what a history has lost.
+                Name::Page(page) if is_history(page) => continue,
                 Name::Page(page) => page,
                 Name::Body(_) => {
                     if let Some(uid) = Message::read_uid(&content) {

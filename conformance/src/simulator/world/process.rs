@@ -18,6 +18,7 @@ use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::{Direction, LinkId};
 use crate::simulator::node::{HostAction, Process, Protocol};
 use crate::simulator::planted::Planted;
+use crate::simulator::settings;
 
 /// A disk usage within the broker's limit.
 pub(super) const DISK_FREE: DiskUsage = DiskUsage {
@@ -47,7 +48,15 @@ impl World {
         let seed = u128::from(self.random.number()) << 64 | u128::from(self.random.number());
         let pair = self.layout.settings(self.machine.number);
         let events_first = self.random.chance(50);
-        let mut process = Process::new(seed, events_first, self.known_limits().as_ref(), pair);
+        let mut settings = settings::node(self.known_limits().as_ref());
+        if let Some(histories) = &self.histories {
+            let is_planted = self.machine.disk.planted == Some(Planted::KeepsHistoryTooLong);
+            histories
+                .settings
+                .times(1 + u64::from(is_planted))
+                .apply(&mut settings);
+        }
+        let mut process = Process::with_settings(seed, events_first, settings, pair);
         process.planted = self.machine.disk.planted;
         process.start(clocks(self));
         self.machine.process = Some(process);
@@ -266,6 +275,7 @@ impl World {
         let may_fork = self.may_fork();
         self.hints.publish(&self.machine, may_fork, self.now)?;
         self.check_two_disks()?;
+        self.observe_histories()?;
         while let Some(action) = self
             .machine
             .process
@@ -424,7 +434,7 @@ impl World {
     }
 
     /// Another broker serves.
-    fn is_late(&self) -> bool {
+    pub(super) fn is_late(&self) -> bool {
         !self.model.forked && self.serving.is_some_and(|it| it != self.machine.number)
     }
 
@@ -468,6 +478,7 @@ impl World {
             Notice::PageSetAside { .. } => "notice.page_set_aside",
             Notice::BodyLost { .. } => "notice.body_lost",
             Notice::BodySetAside { .. } => "notice.body_set_aside",
+            Notice::History(event) => return self.history_event(event),
             _ => return Ok(()),
         };
         self.counters.hit(counter);

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use super::machine::Machine;
-use super::{CLIENTS, Phase, World, WorldEvent};
+use super::{CLIENTS, Phase, World, WorldEvent, histories};
 use crate::simulator::check::{self, Violation};
 use crate::simulator::cluster;
 use crate::simulator::counters::Counters;
@@ -116,7 +116,9 @@ impl World {
         }
         let clients = 0..=CLIENTS + self.mqtt.len();
         let behind = self.core.names().chain(self.amqp.names());
-        for client in clients.chain(behind) {
+        let readers = self.histories.as_ref().map_or(0, |it| it.readers.len());
+        let readers = histories::FIRST..histories::FIRST + readers;
+        for client in clients.chain(behind).chain(readers) {
             self.later(0, WorldEvent::ClientStep(client));
         }
         self.run_until(|world| world.operations >= world.plan.operations && world.plan.is_over())?;
@@ -140,6 +142,7 @@ impl World {
         self.await_convergence()?;
         self.restart_empty()?;
         self.check_settled()?;
+        self.check_histories()?;
         self.check_coverage()
     }
 
@@ -192,6 +195,7 @@ impl World {
             }
             self.step()?;
         }
+        self.read_histories()?;
         let missed = self.now + 3_000_000_000;
         while self.now < missed
             || self
