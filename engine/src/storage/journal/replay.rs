@@ -414,7 +414,7 @@ impl Replay {
             if self.is_superseded(head.branch) {
                 continue;
             }
-            if (kind::BRANCH..=kind::PAGE_PURGED).contains(&head.kind) {
+            if (kind::BRANCH..=kind::LAST).contains(&head.kind) {
                 torn_to = torn_to.max(offset + record_size(head.payload));
             }
             if let Some(position) = Head::mark(bytes, offset, generation) {

@@ -9,6 +9,7 @@ use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use smallvec::smallvec;
 
 use super::*;
+use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::record::{LastAddress, MessageRecord, Route};
 use crate::storage::request::PageRequest;
 
@@ -133,6 +134,53 @@ fn expect_all(found: &Found, messages: &[MessageRecord]) {
     for (n, ((index, _, record), message)) in found.entries.iter().zip(messages).enumerate() {
         assert_eq!((*index as usize, record), (n, message));
     }
+}
+
+/// The page of a history in which each message's time is 1,000 more than its index, and where its entries begin.
+fn timed(page: PageId, messages: &[MessageRecord]) -> (Vec<u8>, Vec<u64>) {
+    let mut appender = Appender::new(&PageHeader { page, ..header() });
+    let mut starts = Vec::new();
+    for (index, message) in (0..).zip(messages) {
+        starts.push(appender.end());
+        let size = appender.push_timed(index, Some(1_000 + u64::from(index)), message);
+        assert_eq!(size, timed_entry_size(message));
+    }
+    match appender.take() {
+        Some(PageRequest::Append { pieces, .. }) => (pieces.concat(), starts),
+        other => panic!("{other:?}"),
+    }
+}
+
+fn read_timed(page: PageId, file: &[u8]) -> Vec<(u32, Option<u64>, Option<MessageRecord>)> {
+    let (file, mut addresses) = (Bytes::copy_from_slice(file), LastAddress::default());
+    let entries = Entries::new(page, 0, &file, true);
+    entries
+        .map(|it| (it.index, it.time(), it.decode(&mut addresses)))
+        .collect()
+}
+
+#[test]
+fn the_entries_of_a_history_keep_their_times_and_a_changed_byte_costs_only_its_entry() {
+    let (page, messages) = (PageId(FIRST_HISTORY_PAGE.0 + 7), messages(6, 90));
+    let (file, starts) = timed(page, &messages);
+    let all = (0..)
+        .zip(messages)
+        .map(|(index, it)| (index, Some(1_000 + u64::from(index)), Some(it)));
+    let all = Vec::from_iter(all);
+    assert_eq!(read_timed(page, &file), all);
+    let first = &file[starts[0] as usize..];
+    assert_eq!(first[20..32], [1, 0, 0, 0, 0xe8, 3, 0, 0, 0, 0, 0, 0]);
+    for at in starts[0]..file.len() as u64 {
+        let (mut changed, mut left) = (file.clone(), all.clone());
+        changed[at as usize] ^= 1;
+        left.remove(starts.partition_point(|start| *start <= at) - 1);
+        assert_eq!(read_timed(page, &changed), left, "byte {at}");
+    }
+}
+
+#[test]
+fn a_timed_entry_does_not_verify_in_the_page_of_a_queue() {
+    assert_eq!(read_timed(PAGE, &timed(PAGE, &messages(3, 9)).0), []);
 }
 
 /// A xorshift generator: seeded, so that a failure can be repeated.

@@ -285,7 +285,10 @@ impl HistoryPage {
             large: {
                 let n = from.count(LARGE_BYTES)?;
                 let large = |_| Some((from.u32()?, LargeId(from.u64()?)));
-                (0..n).map(large).collect::<Option<_>>()?
+                let large: Vec<_> = (0..n).map(large).collect::<Option<_>>()?;
+                large
+                    .is_sorted_by(|a, b| a.0 < b.0)
+                    .then(|| large.into_iter().collect())?
             },
         })
     }

@@ -48,6 +48,8 @@ pub const HISTORY_ENTRY: u8 = 42;
 pub const HISTORY_PAGE: u8 = 43;
 pub const STORED_OFFSET: u8 = 44;
 pub const HISTORY_REMOVED: u8 = 45;
+/// The highest kind of this build.
+pub const LAST: u8 = HISTORY_REMOVED;
 
 /// The lowest level that reads a kind. Kinds are numbered in the order in which they were added.
 pub fn level(kind: u8) -> Level {

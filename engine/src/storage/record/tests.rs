@@ -15,6 +15,7 @@ use smallvec::smallvec;
 
 use super::merged::Progress;
 use super::*;
+use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::{Branch, Position};
 
 fn messages() -> Vec<Record> {
@@ -248,6 +249,59 @@ fn prepared() -> Vec<Record> {
     records
 }
 
+fn histories() -> Vec<HistoryRecord> {
+    let (history, page) = (HistoryId(48), PageId(FIRST_HISTORY_PAGE.0 + 49));
+    let at = HistoryPlace {
+        history,
+        place: PagePlace { page, index: 2 },
+        offset: 50,
+        time: 51,
+    };
+    let own = messages().into_iter().map(|record| match record {
+        Record::Message(record) => EntryContent::Own(MessageRecord {
+            routes: smallvec![],
+            ..record
+        }),
+        _ => unreachable!("they are messages"),
+    });
+    let contents = own.chain([EntryContent::Next(MessageId(52))]);
+    let mut records =
+        Vec::from_iter(contents.map(|content| HistoryRecord::Entry(HistoryEntry { at, content })));
+    let point = |index, byte| IndexPoint {
+        index,
+        byte,
+        time: 53,
+    };
+    records.extend([
+        HistoryRecord::Bounds(HistoryBounds {
+            id: history,
+            address: "orders".into(),
+            first: 48,
+            next: 54,
+            time: 55,
+        }),
+        HistoryRecord::Page(HistoryPage {
+            id: page,
+            history,
+            first: 48,
+            messages: 6,
+            size: 200_000,
+            time: 56,
+            index: vec![point(0, 72), point(4, 140_000)],
+            large: [(1, LargeId(57)), (5, LargeId(58))].into(),
+            large_bytes: 59,
+        }),
+        HistoryRecord::Offset(StoredOffset {
+            id: HistoryId(60),
+            history,
+            name: "billing".into(),
+            offset: 61,
+        }),
+        HistoryRecord::Removed(HistoryId(60)),
+    ]);
+    records
+}
+
 fn all() -> Vec<Record> {
     let (queue, message) = (QueueId(7), MessageId(8));
     let mut records = vec![
@@ -317,6 +371,7 @@ fn all() -> Vec<Record> {
     records.extend(prepared());
     records.extend(bindings());
     records.extend(of_level_3());
+    records.extend(histories().into_iter().map(Record::History));
     records
 }
 
@@ -390,7 +445,7 @@ fn every_kind_comes_back_as_it_was_written() {
         );
     }
     let paged = kind::PAGED..=kind::PAGE_PURGED;
-    for number in kind::BRANCH..=kind::COMMIT_PART {
+    for number in kind::BRANCH..=kind::LAST {
         assert!(paged.contains(&number) || records.iter().any(|record| record.kind() == number));
     }
 }
@@ -433,7 +488,7 @@ fn a_cached_target_of_a_connection_router_keeps_its_bytes() {
 #[test]
 fn an_unknown_record_kind_is_refused() {
     assert_eq!(decode(0, &[0; 8]), None);
-    assert_eq!(decode(kind::COMMIT_PART + 1, &[0; 8]), None);
+    assert_eq!(decode(kind::LAST + 1, &[0; 8]), None);
 }
 
 /// Whatever is read is what would be written: there is one payload per record.

@@ -2,6 +2,7 @@
 //! The histories of addresses: what they keep, for how long, and how consumers read them.
 
 mod content;
+mod pairs_apart;
 mod retention;
 mod streams;
 
