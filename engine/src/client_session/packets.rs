@@ -171,6 +171,12 @@ impl Packets {
         self.sent.values().filter(|it| it.now).map(|it| it.flight)
     }
 
+    /// The in-flight messages that have not been sent on the current connection.
+    pub(crate) fn suspended(&self) -> impl Iterator<Item = (PacketId, Flight)> {
+        let sent = self.sent.iter().filter(|(_, it)| !it.now);
+        sent.map(|(packet, it)| (packet, it.flight))
+    }
+
     /// The ids that wait for PUBCOMP, in the order of their PUBRECs.
     pub fn all_received(&self) -> Vec<PacketId> {
         let received = self.received.iter();

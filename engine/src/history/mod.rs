@@ -4,4 +4,5 @@
 pub(crate) mod cursor;
 pub(crate) mod names;
 pub(crate) mod retention;
+pub(crate) mod sessions;
 pub(crate) mod streams;

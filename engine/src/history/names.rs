@@ -14,7 +14,7 @@ use crate::context::Context;
 /// The address that `/queues/NAME` or its like stands for. That needs `history-enabled` in an address setting, and no
 /// address of the whole name.
 fn aliased(cx: &Context, name: &str) -> Option<String> {
-    let address = stream::rabbitmq_queue(name)?;
+    let address = stream::rabbitmq_queue(name).filter(|it| stream::split(it).is_none())?;
     let lookup = cx.settings.lookup_name(&address);
     let history = cx.settings.address_settings.merged_history(&lookup);
     let is_stream = history.enabled == Some(true) && cx.state.addresses.id(name).is_none();
@@ -36,6 +36,13 @@ pub(crate) fn resolve_alias(cx: &Context, command: &mut Command) {
             | ResourceCommand::QueryAddress { address },
             _,
         ) => return resolve(cx, address),
+        Command::Resource(_, ResourceCommand::QueryQueue { queue }, _) => {
+            let is_free = |_: &String| cx.state.queues.named(queue).is_none();
+            if let Some(address) = aliased(cx, queue).filter(is_free) {
+                *queue = StreamOptions::default().name(&address).into();
+            }
+            return;
+        }
         Command::Consumer(_, ConsumerCommand::Open(open)) => {
             let name = match stream::split(&open.address) {
                 // A client that asks for a stream means its address, however history was turned on.

@@ -18,6 +18,7 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
 use super::cursor::{CHUNK, Cursor, Found, Step, Wanted};
+use super::sessions::Interrupted;
 use crate::context::Context;
 use crate::notice::history::HistoryEvent;
 use crate::notice::{Notice, RateLimitedCondition};
@@ -64,6 +65,8 @@ struct Reader {
     user: Arc<str>,
     /// The id of its stored offset.
     offset: Option<HistoryId>,
+    /// Set for a named consumer in a persistent MQTT session.
+    interrupted: Option<Interrupted>,
     /// Whether it is in `runnable`, `held`, `reading` or `at_end`.
     is_listed: bool,
 }
@@ -190,7 +193,12 @@ impl Streams {
         else {
             return self.forget(id);
         };
-        let Reader { cursor, filter, .. } = &mut **reader;
+        let Reader {
+            cursor,
+            filter,
+            interrupted,
+            ..
+        } = &mut **reader;
         if !cursor.has_chunk() && !share.has_room(queue) {
             reader.is_listed = false;
             return set_loading(queue, false);
@@ -206,7 +214,7 @@ impl Streams {
         };
         match cursor.advance(&mut cx.state, depager, &wanted, turn) {
             Step::Found(found) => {
-                Self::enqueue(cx, id, found, cursor.offset(), turn);
+                Self::enqueue(cx, (id, interrupted), found, cursor.offset(), turn);
                 self.runnable.push_back(id);
             }
             Step::Deleted(offsets) => {
@@ -224,7 +232,13 @@ impl Streams {
         }
     }
 
-    fn enqueue(cx: &mut Context, id: QueueId, found: Vec<Found>, read: u64, turn: &mut Turn<'_>) {
+    fn enqueue(
+        cx: &mut Context,
+        (id, interrupted): (QueueId, &mut Option<Interrupted>),
+        found: Vec<Found>,
+        read: u64,
+        turn: &mut Turn<'_>,
+    ) {
         for Found {
             offset, message, ..
         } in found
@@ -233,6 +247,11 @@ impl Streams {
             cx.state.put_on(id, &delivered(message, copy, offset), 0, 0);
             if let Some(progress) = cx.state.queues.get_mut(id).and_then(Queue::stream_mut) {
                 progress.add(copy, offset);
+            }
+            if let Some(interrupted) = interrupted
+                && let Some(record) = interrupted.adopt(&mut cx.state, (id, copy), offset)
+            {
+                cx.commit(None, &[record], false, turn);
             }
             cx.make_ready(id, copy, turn.now);
         }
@@ -341,8 +360,9 @@ fn delivered(mut message: Arc<Message>, id: MessageId, offset: u64) -> Arc<Messa
     let is_own = |name: &str| name.ends_with(stream::OFFSET) || name.ends_with(stream::PRIORITY);
     if copy.carried().any(|(name, _)| is_own(name)) {
         // Its producer has read it from a stream.
-        let annotation = format!("{}{}", properties::ANNOTATION, stream::OFFSET);
-        let names = [stream::OFFSET, stream::PRIORITY, &annotation];
+        let annotation = |name| format!("{}{name}", properties::ANNOTATION);
+        let [offset, priority] = [stream::OFFSET, stream::PRIORITY].map(annotation);
+        let names = [stream::OFFSET, stream::PRIORITY, &offset, &priority];
         copy.set_broker_properties(&names.map(|name| (name, None)));
     }
     let mut own = PropertiesBuilder::with_capacity(copy.properties.encoded().len() + 32);

@@ -35,6 +35,7 @@ use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
 use crate::flow_control::FlowControl;
+use crate::history::sessions::{is_of_stream, is_read_again};
 use crate::queue::tally::Departure;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
@@ -289,9 +290,15 @@ fn drop_lost_packets(state: &mut State, id: ClientSessionId) {
         return;
     };
     let away = &state.client_sessions.away;
-    let is_lost = |flight: &Flight| !away.contains_key(&(flight.queue, flight.message));
-    let sent = session.packets.all_sent().into_iter();
-    let lost: Vec<_> = sent.filter(|(_, flight)| is_lost(flight)).collect();
+    let is_read_again = is_read_again(state, id);
+    let is_lost = move |(_, flight): &(_, Flight)| match is_of_stream(flight) {
+        true => !is_read_again(flight),
+        false => !away.contains_key(&(flight.queue, flight.message)),
+    };
+    let lost = Vec::from_iter(session.packets.all_sent().into_iter().filter(is_lost));
+    for (_, flight) in &lost {
+        (state.client_sessions.away).remove(&(flight.queue, flight.message));
+    }
     if let Some(session) = state.client_sessions.get_mut(id) {
         for (packet, flight) in lost {
             match flight.qos {

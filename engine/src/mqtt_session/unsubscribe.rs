@@ -5,10 +5,11 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
 
 use crate::delivery::consumer::close_consumer;
+use crate::history::sessions::offset_removal;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
-use crate::turn::Turn;
+use crate::turn::{Turn, Unit};
 
 /// Closes a consumer, and removes its stored subscription.
 pub(super) fn unsubscribe(
@@ -52,6 +53,7 @@ pub(super) fn drop_subscription(
             _ => router.delete_queue(from, id, turn),
         }
     }
-    let removed = Record::SubscriptionRemoved(record.id);
-    router.cx.commit(from, &[removed], true, turn);
+    let mut unit = Unit::from_iter(offset_removal(&router.cx.state, record));
+    unit.push(Record::SubscriptionRemoved(record.id));
+    router.cx.commit(from, &unit, true, turn);
 }

@@ -180,7 +180,7 @@ impl Queue {
             queue: self.record.id,
             message: id,
             qos,
-            place,
+            place: place.or_else(|| self.stream()?.places.get(&id).copied()),
         };
         let packet = Packet {
             id: session.packets.assign(flight),

@@ -5,13 +5,15 @@ use hind_model::id::MessageId;
 use hind_model::ordered::OrderedMap;
 
 use super::Queue;
-use crate::storage::record::StoredOffset;
+use crate::storage::record::{PagePlace, StoredOffset};
 
 /// How far a stream consumer has got.
 #[derive(Debug, Default)]
 pub(crate) struct StreamProgress {
     /// Whether more messages may come without any action of a client.
     pub is_loading: bool,
+    /// Where the messages on the queue are in the history, for a persistent MQTT session.
+    pub places: OrderedMap<MessageId, PagePlace>,
     /// What is stored for a named consumer.
     stored: Option<StoredOffset>,
     /// The offsets of the messages on the queue, for a named consumer. They ascend with the ids.
@@ -46,6 +48,7 @@ impl StreamProgress {
     /// Notes that a message has left the queue. Returns the offset to store, if that has changed.
     pub fn remove(&mut self, message: MessageId) -> Option<StoredOffset> {
         self.pending.remove(&message)?;
+        self.places.remove(&message);
         self.advance(1)
     }
 

@@ -15,6 +15,7 @@ use hind_model::selector::Selector;
 use super::{Filter, Reader, Streams};
 use crate::context::Context;
 use crate::history::cursor::Cursor;
+use crate::history::sessions::Interrupted;
 use crate::paging::PageStore;
 use crate::paging::history::{WEIGHT_MAX, history_settings};
 use crate::queue::Queue;
@@ -50,6 +51,7 @@ impl Streams {
             cursor: Cursor::new(&cx.state, history, start, turn.now.wall),
             user: cx.user_of(from, open.session),
             offset: None,
+            interrupted: None,
             is_listed: true,
             filter: Filter {
                 selector,
@@ -66,6 +68,9 @@ impl Streams {
         };
         let id = QueueId(cx.new_id(turn));
         reader.offset = stored.as_ref().map(|it| it.id);
+        if let Some(session) = reader.offset.and(cx.client_session_of(from)) {
+            reader.interrupted = Interrupted::of(&mut cx.state, session, reader.cursor.history());
+        }
         self.named.extend(reader.offset.map(|it| (it, id)));
         *self.counts.entry(reader.cursor.history()).or_default() += 1;
         self.readers.insert(id, reader);

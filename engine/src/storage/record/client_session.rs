@@ -57,7 +57,8 @@ pub struct Flight {
     pub message: MessageId,
     /// 1 or 2.
     pub qos: Qos,
-    /// Its place in a page, if it is paged: it can then be acknowledged without being read.
+    /// Its place in a page, if it is paged: it can then be acknowledged without being read. For a named stream consumer, its
+    /// place in the history.
     pub place: Option<PagePlace>,
 }
 

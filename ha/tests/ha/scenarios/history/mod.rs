@@ -4,6 +4,7 @@
 mod content;
 mod pairs_apart;
 mod retention;
+mod sessions;
 mod streams;
 
 use std::ops::Range;

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The stream subscriptions of persistent MQTT sessions. Such a subscription stores its stream's name in place of a queue's.
+//!
+//! A stream's queue ends with the connection, but the packets in flight must be sent again under their ids, or a QoS 2 client
+//! would get their messages twice [MQTT-4.4.0-1]. Each such packet therefore stores the place of its message in the history.
+
+use hind_model::history::stream::StreamOptions;
+use hind_model::id::{ClientSessionId, MessageId, PacketId, QueueId};
+use hind_model::ordered::OrderedMap;
+
+use crate::state::State;
+use crate::storage::file::is_history;
+use crate::storage::record::{
+    Flight, HistoryId, HistoryRecord, PagePlace, Record, StoredOffset, SubscriptionRecord,
+};
+
+/// The packets that a session had in flight from one history when its previous connection ended.
+#[derive(Debug)]
+pub(super) struct Interrupted {
+    session: ClientSessionId,
+    history: HistoryId,
+    /// By the offsets of their messages.
+    packets: OrderedMap<u64, PacketId>,
+}
+
+impl Interrupted {
+    /// Those of a connection's session; `None` unless it has a persistent one.
+    pub fn of(state: &mut State, session: ClientSessionId, history: HistoryId) -> Option<Self> {
+        let of = state.client_sessions.get(session).filter(|it| it.kept)?;
+        let sent = Vec::from_iter(of.packets.suspended());
+        state.work.spend(sent.len() as u64 / 16);
+        let source = state.histories.get(history)?;
+        let packets = sent.into_iter().filter_map(|(packet, flight)| {
+            let place = flight.place?;
+            let offset = offset_at(state, place)?;
+            (source.page_at(offset) == Some(place.page)).then_some((offset, packet))
+        });
+        Some(Self {
+            session,
+            history,
+            packets: packets.collect(),
+        })
+    }
+
+    /// Notes the place of a message that has been put on a stream's queue. If the message was in flight, this returns the record
+    /// that gives its packet id to the new copy.
+    pub fn adopt(
+        &mut self,
+        state: &mut State,
+        (queue, message): (QueueId, MessageId),
+        offset: u64,
+    ) -> Option<Record> {
+        let page = state.histories.get(self.history)?.page_at(offset)?;
+        let index = u32::try_from(offset - state.pages.of_history(page)?.1.first).ok()?;
+        let place = PagePlace { page, index };
+        let progress = state.queues.get_mut(queue)?.stream_mut()?;
+        progress.places.insert(message, place);
+        let (session, packet) = (self.session, self.packets.remove(&offset)?);
+        let before = state.client_sessions.get(session)?.packets.flight(packet)?;
+        // Another subscription of the session may read the same history, and have taken it.
+        if before.place != Some(place) || state.queues.get(before.queue).is_some() {
+            return None;
+        }
+        let away = &mut state.client_sessions.away;
+        away.remove(&(before.queue, before.message));
+        away.insert((queue, message), (session, packet));
+        let flight = Flight {
+            queue,
+            message,
+            ..before
+        };
+        Some(Record::PacketSent {
+            session,
+            packet,
+            flight,
+        })
+    }
+}
+
+/// Whether a packet was sent from a stream.
+pub(crate) fn is_of_stream(flight: &Flight) -> bool {
+    flight.place.is_some_and(|it| is_history(it.page))
+}
+
+/// Decides for the packets that a session was sent from streams whether a subscription will read their messages again.
+pub(crate) fn is_read_again(state: &State, session: ClientSessionId) -> impl Fn(&Flight) -> bool {
+    let subscriptions = state.client_sessions.subscriptions_by_filter(session);
+    let stored = Vec::from_iter(subscriptions.filter_map(|it| offset_of(state, it)));
+    move |flight| {
+        let found = flight
+            .place
+            .and_then(|it| Some((it.page, offset_at(state, it)?)));
+        found.is_some_and(|(page, offset)| {
+            let has_page = |id| state.histories.get(id).and_then(|it| it.page_at(offset));
+            (stored.iter()).any(|it| it.offset <= offset && has_page(it.history) == Some(page))
+        })
+    }
+}
+
+/// The record that deletes the offset of a subscription that ends. Only one under the client id belongs to the session.
+pub(crate) fn offset_removal(state: &State, record: &SubscriptionRecord) -> Option<Record> {
+    let client_id = &state.client_sessions.get(record.session)?.client_id;
+    let stored = offset_of(state, record).filter(|it| it.name == *client_id)?;
+    Some(Record::History(HistoryRecord::Removed(stored.id)))
+}
+
+fn offset_of<'a>(state: &'a State, record: &SubscriptionRecord) -> Option<&'a StoredOffset> {
+    let (address, options) = state.stream_in(&record.queue)?;
+    let name = StreamOptions::parse(options).ok()?.consumer?;
+    (state.histories).offset(state.histories.named(address)?, &name)
+}
+
+fn offset_at(state: &State, place: PagePlace) -> Option<u64> {
+    Some(state.pages.of_history(place.page)?.1.first + u64::from(place.index))
+}
