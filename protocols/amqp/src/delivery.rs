@@ -7,6 +7,7 @@
 
 use bytes::{Bytes, BytesMut};
 use hind_model::event::Delivery;
+use hind_model::history::stream;
 use hind_model::message::content::ORIGINAL_ENCODING;
 use hind_model::message::properties::{
     AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
@@ -21,7 +22,7 @@ use hind_model::time::Now;
 use smallvec::SmallVec;
 
 use crate::body;
-use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Sections, Symbol};
+use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Symbol};
 use crate::convert::message_id::Id;
 use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
 
@@ -141,19 +142,24 @@ pub(crate) fn annotations(message: &Message, original: &Original, out: &mut Byte
     let added: SmallVec<[(&str, Value<'_>); 4]> = message
         .properties
         .iter()
-        .filter_map(|(name, value)| {
-            let known = FOUND_OUT.iter().find(|(property, _)| *property == name);
-            known.map(|(_, annotation)| (*annotation, value))
-        })
+        .filter_map(|(name, value)| Some((annotation_for(name, value)?, value)))
         .collect();
     if added.is_empty() {
         out.extend_from_slice(original.annotations());
         return;
     }
-    let read = Sections::read(original.annotations());
-    let original_map = read.ok().and_then(|sections| sections.message_annotations);
-    let original_map = original_map.unwrap_or_default();
-    let is_old = |name: &str| added.iter().any(|(new, _)| *new == name);
+    let section = match original.annotations() {
+        [] => None,
+        section => codec::Value::read(section).ok(),
+    };
+    let original_map = match section {
+        Some(codec::Value::Described(it)) if let Ok(codec::Value::Map(map)) = it.value() => map,
+        _ => codec::Map::default(),
+    };
+    let is_added = |name: &str| added.iter().any(|(new, _)| *new == name);
+    // The producer may have read the message from another stream.
+    let is_old =
+        |name: &str| is_added(name) || name == stream::PRIORITY && is_added(stream::OFFSET);
     let kept = || pairs(&original_map).filter(|(name, _)| !is_old(name));
     let mut out = Encoder::new(out);
     out.descriptor(MESSAGE_ANNOTATIONS);
@@ -167,6 +173,17 @@ pub(crate) fn annotations(message: &Message, original: &Original, out: &mut Byte
             out.value(&amqp_value(*value));
         }
     });
+}
+
+/// The annotation that shows a property of the broker.
+fn annotation_for(name: &str, value: Value<'_>) -> Option<&'static str> {
+    match (value, name) {
+        (Value::Long(_), stream::OFFSET) => Some(stream::OFFSET),
+        (Value::Int(_), stream::PRIORITY) => Some(stream::PRIORITY),
+        _ => FOUND_OUT
+            .iter()
+            .find_map(|(property, annotation)| (*property == name).then_some(*annotation)),
+    }
 }
 
 /// Appends the bare message up to its body. A dead-lettered, expired, moved or diverted copy is a new message, as in
@@ -276,14 +293,13 @@ impl<'a> MappedProperties<'a> {
                 .push((annotation::DELIVERY_TIME, amqp_value(value))),
             (PREFIX | ROUTE_TO | ROUTING_TYPE | CONNECTION_CLIENT_ID | NATIVE_MESSAGE_ID, _) => {}
             (name, value) => {
-                let value = amqp_value(value);
+                let (known, value) = (annotation_for(name, value), amqp_value(value));
                 if let Some(annotation) = name.strip_prefix(ANNOTATION) {
                     return self.annotations.push((annotation, value));
                 }
                 // Artemis has annotations for messages of AMQP and properties for others. Here the annotation is always there.
-                let known = FOUND_OUT.iter().find(|(property, _)| *property == name);
                 self.annotations
-                    .extend(known.map(|(_, annotation)| (*annotation, value)));
+                    .extend(known.map(|annotation| (annotation, value)));
                 if name != INGRESS_TIMESTAMP {
                     self.application.push((name, value));
                 }

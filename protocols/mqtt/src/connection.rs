@@ -238,7 +238,11 @@ impl Connection {
             Packet::PubRec(ack) => session.received(&ack, out)?,
             Packet::PubRel(ack) => session.released(&ack, out),
             Packet::PubComp(ack) => session.completed(&ack, out)?,
-            Packet::Subscribe(subscribe) => session.subscribe(&subscribe, out),
+            Packet::Subscribe(subscribe) => {
+                let properties =
+                    codec::Subscribe::properties(&bytes[frame.header..frame.length], version);
+                session.subscribe(&subscribe, properties, out);
+            }
             Packet::Unsubscribe(unsubscribe) => session.unsubscribe(&unsubscribe, out),
             Packet::PingReq => codec::ping_response(out.bytes.head()),
             Packet::Disconnect(disconnect) => return self.disconnect(&disconnect, out),

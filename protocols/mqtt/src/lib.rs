@@ -7,7 +7,7 @@
 //!                     ├─ keep_alive                            closes a silent connection
 //!                     └─ session
 //!                          ├─ publish     in_flight, alias, convert; upload for a large payload
-//!                          ├─ subscribe   subscription, shared_subscription, topic
+//!                          ├─ subscribe   subscription, shared_subscription, stream, topic
 //!                          └─ replies     PUBACK … UNSUBACK, in the order of the requests
 //! events ─▶ connection ─▶ delivery (download for a large payload) ─▶ codec ─▶ bytes
 //! ```
@@ -39,6 +39,7 @@ mod replies;
 mod routing;
 mod session;
 mod shared_subscription;
+mod stream;
 mod subscribe;
 mod subscription;
 mod token;

@@ -48,7 +48,9 @@ pub(crate) fn of_subscribe(refusal: &Refusal) -> Reason {
         Refusal::MaxConsumers(_) | Refusal::LimitReached(_) | Refusal::QueueLimit { .. } => {
             Reason::QuotaExceeded
         }
-        Refusal::SubscriptionInUse(_) => Reason::ImplementationSpecificError,
+        Refusal::SubscriptionInUse(_) | Refusal::StreamConsumerInUse(_) => {
+            Reason::ImplementationSpecificError
+        }
         _ => Reason::UnspecifiedError,
     }
 }

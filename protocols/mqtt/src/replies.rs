@@ -4,10 +4,12 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
+use hind_model::event::Refusal;
 use hind_model::id::{ConsumerId, Ticket};
 use smallvec::SmallVec;
 
 use crate::codec::{self, Kind, Reason, Version};
+use crate::handshake::ClientLimits;
 
 /// A packet that is to be sent to the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -26,6 +28,8 @@ pub(crate) enum Reply {
     UnsubAck(Box<FilterResults>),
     /// No packet: the entry only tracks a command that the broker issued itself, such as reopening this consumer.
     Silent(ConsumerId),
+    /// No packet: the entry tracks the end of a subscription that another has replaced.
+    Replaced(ConsumerId),
 }
 
 /// The content of a SUBACK or UNSUBACK.
@@ -34,6 +38,8 @@ pub(crate) struct FilterResults {
     pub packet_id: u16,
     /// In the order of the filters.
     pub filters: SmallVec<[FilterResult; 2]>,
+    /// The Reason String of a SUBACK.
+    pub text: Option<String>,
 }
 
 /// The result for one filter.
@@ -62,7 +68,7 @@ pub(crate) struct Replies {
 struct Entry {
     reply: Reply,
     reason: Reason,
-    pending: u16,
+    pending: u32,
     first: u64,
 }
 
@@ -90,7 +96,7 @@ impl Replies {
     }
 
     /// Queues a reply that waits for the last `tickets` tickets, and for all earlier replies.
-    pub fn enqueue(&mut self, reply: Reply, reason: Reason, tickets: u16) {
+    pub fn enqueue(&mut self, reply: Reply, reason: Reason, tickets: u32) {
         self.entries.push_back(Entry {
             reply,
             reason,
@@ -125,6 +131,7 @@ impl Replies {
             Reply::Silent(consumer) => {
                 (Operation::Subscription(*consumer, true), &mut entry.reason)
             }
+            Reply::Replaced(consumer) => (Operation::Unsubscription(*consumer), &mut entry.reason),
             Reply::PubAck(_) | Reply::PubRec(_) => (Operation::Publish, &mut entry.reason),
             Reply::PubRel(_) | Reply::PubComp(_) => (Operation::Exchange, &mut entry.reason),
         };
@@ -132,6 +139,20 @@ impl Replies {
             *code = reason;
         }
         Some(operation)
+    }
+
+    /// The SUBACK that has this ticket, if it has not been sent.
+    pub fn sub_ack(&mut self, ticket: Ticket) -> Option<&mut FilterResults> {
+        let after = self.entries.partition_point(|it| it.first <= ticket.0);
+        let waiting = self
+            .entries
+            .range_mut(..after)
+            .rev()
+            .find(|it| it.pending > 0)?;
+        match &mut waiting.reply {
+            Reply::SubAck(results) => Some(results),
+            _ => None,
+        }
     }
 
     /// Writes the replies that are ready, and calls `sent` for each.
@@ -169,17 +190,30 @@ impl Entry {
             Reply::PubRel(id) => acknowledge(Kind::PubRel, *id),
             Reply::PubComp(id) => acknowledge(Kind::PubComp, *id),
             Reply::SubAck(results) => {
-                codec::sub_ack(results.packet_id, &results.reasons(), version, out)
+                let content = (&results.reasons()[..], results.text.as_deref());
+                codec::explained_sub_ack(results.packet_id, content, version, out);
             }
             Reply::UnsubAck(results) => {
                 codec::unsub_ack(results.packet_id, &results.reasons(), version, out);
             }
-            Reply::Silent(_) => {}
+            Reply::Silent(_) | Reply::Replaced(_) => {}
         }
     }
 }
 
 impl FilterResults {
+    /// Gives the first refusal as the Reason String, if the client accepts that [MQTT-3.1.2-29, MQTT-3.9.2-1].
+    pub fn explain(&mut self, refusal: &Refusal, limits: ClientLimits) {
+        /// The most bytes of a SUBACK besides its text and its reason codes.
+        const REST: usize = 16;
+        let text = refusal.to_string();
+        let fits = text.len() <= usize::from(u16::MAX)
+            && REST + text.len() + self.filters.len() <= limits.packet_max;
+        if limits.wants_reasons && fits && !text.contains(char::is_control) {
+            self.text.get_or_insert(text);
+        }
+    }
+
     fn reasons(&self) -> SmallVec<[Reason; 16]> {
         self.filters.iter().map(|result| result.reason).collect()
     }
@@ -228,6 +262,7 @@ mod tests {
         let results = FilterResults {
             packet_id: 7,
             filters,
+            text: None,
         };
         replies.enqueue(Reply::SubAck(Box::new(results)), Reason::Success, 2);
         let operation = replies.resolve(tickets[1], |_| Some(Reason::NotAuthorized));

@@ -147,8 +147,13 @@ impl Session {
     /// Handles the engine's confirmation of a command.
     pub fn done(&mut self, ticket: Ticket, out: &mut Out) {
         self.payload_stored(ticket, out);
-        if let Some(Operation::Unsubscription(consumer)) = self.replies.resolve(ticket, |_| None) {
-            self.subscriptions.remove(consumer);
+        match self.replies.resolve(ticket, |_| None) {
+            Some(Operation::Unsubscription(consumer)) => drop(self.subscriptions.remove(consumer)),
+            Some(Operation::Subscription(consumer, true)) => {
+                let replaced = self.subscriptions.opened(consumer);
+                self.end_replaced(replaced, out);
+            }
+            _ => {}
         }
         self.flush(out);
     }
@@ -175,6 +180,12 @@ impl Session {
             self.flush(out);
             return None;
         }
+        if let Refusal::InvalidStream(_) | Refusal::NoHistory(_) | Refusal::StreamConsumerInUse(_) =
+            refusal
+            && let Some(results) = self.replies.sub_ack(ticket)
+        {
+            results.explain(refusal, self.limits);
+        }
         let (version, options) = (self.version, &self.options);
         let mut fault = None;
         let operation = self.replies.resolve(ticket, |operation| match operation {
@@ -194,7 +205,8 @@ impl Session {
         if let Some(Operation::Subscription(consumer, true) | Operation::Unsubscription(consumer)) =
             operation
         {
-            self.subscriptions.remove(consumer);
+            let replaced = self.subscriptions.withdraw(consumer);
+            self.end_replaced(replaced, out);
         }
         if fault.is_none() {
             self.flush(out);

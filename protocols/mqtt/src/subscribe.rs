@@ -6,29 +6,55 @@ use hind_model::id::ConsumerId;
 use hind_model::protocol::Outbound as Out;
 use smallvec::SmallVec;
 
-use crate::codec::{Qos, Reason, Subscribe, SubscribeEntry, Unsubscribe};
+use crate::codec::{PropertyBlock, Qos, Reason, Subscribe, SubscribeEntry, Unsubscribe};
 use crate::replies::{FilterResult, FilterResults, Operation, Reply};
 use crate::session::{SESSION, Session, subscriber};
 use crate::shared_subscription::filter_parts;
 use crate::subscription::{ConsumerRequest, RequestedOptions};
-use crate::topic;
+use crate::{stream, topic};
 
 impl Session {
     /// Handles SUBSCRIBE. Each filter gets its own reason code [MQTT-3.8.4-6].
-    pub fn subscribe(&mut self, subscribe: &Subscribe<'_>, out: &mut Out) {
+    pub fn subscribe(
+        &mut self,
+        subscribe: &Subscribe<'_>,
+        properties: PropertyBlock<'_>,
+        out: &mut Out,
+    ) {
+        let (options, mut refusal) = (stream::options(properties), None);
         let mut filters = SmallVec::with_capacity(subscribe.entries.len());
-        let mut tickets = 0;
+        // Each command has one ticket.
+        let commands = out.commands.len();
         for entry in &subscribe.entries {
-            let result = self.subscribe_to(entry, subscribe.identifier, out);
-            tickets += u16::from(result.ticket.is_some());
-            filters.push(result);
+            let subscriber = subscriber(&self.client_id, self.limits, &self.options);
+            filters.push(match stream::complete(entry.filter, &options, subscriber) {
+                Ok(filter) => {
+                    let entry = SubscribeEntry {
+                        filter: &filter,
+                        ..*entry
+                    };
+                    self.subscribe_to(&entry, subscribe.identifier, out)
+                }
+                Err((reason, why)) => {
+                    refusal.get_or_insert(why);
+                    refused(reason)
+                }
+            });
         }
-        let results = FilterResults {
+        let mut results = FilterResults {
             packet_id: subscribe.packet_id,
             filters,
+            text: None,
         };
-        let reply = Reply::SubAck(Box::new(results));
-        self.replies.enqueue(reply, Reason::Success, tickets);
+        if let Some(refusal) = refusal {
+            results.explain(&refusal, self.limits);
+        }
+        let tickets = out.commands.len() - commands;
+        self.replies.enqueue(
+            Reply::SubAck(Box::new(results)),
+            Reason::Success,
+            tickets as u32,
+        );
     }
 
     fn subscribe_to(
@@ -38,15 +64,18 @@ impl Session {
         out: &mut Out,
     ) -> FilterResult {
         if topic::is_internal(filter_parts(entry.filter).filter) {
-            return FilterResult {
-                reason: Reason::NotAuthorized,
-                operation: Operation::Subscription(ConsumerId(0), false),
-                ticket: None,
-            };
+            return refused(Reason::NotAuthorized);
+        }
+        let requested = RequestedOptions::of(entry, identifier);
+        if let Some(old) = self
+            .subscriptions
+            .take_other_stream(entry.filter, requested)
+        {
+            let end = ClientSessionCommand::Unsubscribe(old, self.replies.ticket());
+            out.commands.push(Command::ClientSession(SESSION, end));
         }
         let ticket = self.replies.ticket();
         let subscriber = subscriber(&self.client_id, self.limits, &self.options);
-        let requested = RequestedOptions::of(entry, identifier);
         let ConsumerRequest {
             consumer,
             is_new,
@@ -63,6 +92,16 @@ impl Session {
             reason: granted(entry.qos),
             operation: Operation::Subscription(consumer, is_new),
             ticket: Some(ticket),
+        }
+    }
+
+    /// Ends a subscription that another has replaced.
+    pub fn end_replaced(&mut self, replaced: Option<ConsumerId>, out: &mut Out) {
+        if let Some(consumer) = replaced {
+            let end = ClientSessionCommand::Unsubscribe(consumer, self.replies.ticket());
+            out.commands.push(Command::ClientSession(SESSION, end));
+            self.replies
+                .enqueue(Reply::Replaced(consumer), Reason::Success, 1);
         }
     }
 
@@ -90,9 +129,18 @@ impl Session {
         let results = FilterResults {
             packet_id: unsubscribe.packet_id,
             filters,
+            text: None,
         };
         let reply = Reply::UnsubAck(Box::new(results));
         self.replies.enqueue(reply, Reason::Success, tickets);
+    }
+}
+
+const fn refused(reason: Reason) -> FilterResult {
+    FilterResult {
+        reason,
+        operation: Operation::Subscription(ConsumerId(0), false),
+        ticket: None,
     }
 }
 

@@ -8,14 +8,18 @@ use hind_model::address::name::QUALIFIER;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::client_session::ClientSubscription;
 use hind_model::command::{ConsumerOpen, Credit, Settling, Subscription as SubscriptionQueue};
+use hind_model::history::stream::split;
 use hind_model::id::{ConsumerId, MessageId, SessionId, Ticket};
 use hind_model::message::Message;
+use hind_model::message::properties::CONNECTION_CLIENT_ID;
+use hind_model::selector::no_local;
 use smallvec::SmallVec;
 
 use crate::codec::{Qos, RetainHandling, SubscribeEntry};
 use crate::convert::{engine_qos, wire_qos};
 use crate::options::Options;
 use crate::shared_subscription::filter_parts;
+use crate::stream;
 use crate::topic::{self, Destination};
 
 /// The byte credit of a subscription, replenished as deliveries are written. It bounds QoS 0 deliveries, which the client's
@@ -32,6 +36,9 @@ pub(crate) struct Subscription {
     returned: i64,
     /// The address pattern, if its deliveries may be merged with those of other subscriptions.
     address: Option<Arc<str>>,
+    /// The earlier subscription of its topic, if one of the two is a stream. That ends only once this one is open, so that a
+    /// refusal loses no messages.
+    replaces: Option<ConsumerId>,
 }
 
 /// The parts of a PUBLISH that depend on the subscriptions it is sent for.
@@ -132,8 +139,9 @@ pub(crate) struct Subscriber<'a> {
 
 /// The subscriptions of a connection.
 ///
-/// *Invariants*: `list` is sorted by consumer id, and ids only rise. `filters` maps each filter to an entry of `list`. A
-/// subscription that is being unsubscribed is only in `list`, so that deliveries in flight still arrive [MQTT-3.10.4-3].
+/// *Invariants*: `list` is sorted by consumer id, and ids only rise. `filters` maps each filter, without the options of a
+/// stream, to an entry of `list`. A subscription that is being unsubscribed or replaced is only in `list`, so that deliveries
+/// in flight still arrive [MQTT-3.10.4-3].
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions {
     list: Vec<Subscription>,
@@ -163,9 +171,9 @@ impl Subscriptions {
         of: Subscriber<'_>,
         ticket: Ticket,
     ) -> ConsumerRequest {
-        let existing = self.filters.get_key_value(filter);
+        let existing = self.of_topic(filter).filter(|it| *it.filter == *filter);
         let (filter, consumer, is_new) = match existing {
-            Some((filter, consumer)) => (Arc::clone(filter), *consumer, false),
+            Some(existing) => (Arc::clone(&existing.filter), existing.consumer, false),
             None => (Arc::from(filter), ConsumerId(self.next + 1), true),
         };
         if is_new {
@@ -185,6 +193,58 @@ impl Subscriptions {
             is_new,
             open,
         }
+    }
+
+    fn of_topic(&self, filter: &str) -> Option<&Subscription> {
+        let consumer = self.filters.get(stream::topic(filter))?;
+        self.list.get(self.position(*consumer)?)
+    }
+
+    /// Removes the stream subscription that one with other options replaces. It must end first, because both may have one name.
+    pub fn take_other_stream(
+        &mut self,
+        filter: &str,
+        requested: RequestedOptions,
+    ) -> Option<ConsumerId> {
+        let old = self
+            .of_topic(filter)
+            .filter(|it| split(&it.filter).and(split(filter)).is_some())?;
+        if *old.filter == *filter && old.requested.no_local == requested.no_local {
+            return None;
+        }
+        let consumer = old.consumer;
+        self.withdraw(consumer);
+        Some(consumer)
+    }
+
+    /// Records that the engine has opened a consumer. Returns the one that must now be ended.
+    pub fn opened(&mut self, consumer: ConsumerId) -> Option<ConsumerId> {
+        let replaced = self.of(consumer)?.replaces.take()?;
+        self.stop_merging(replaced);
+        self.position(replaced).and(Some(replaced))
+    }
+
+    /// Removes a subscription that the engine has refused. The one that it would have replaced stays, unless the client has
+    /// unsubscribed from the topic meanwhile: that one is returned, and must be ended.
+    pub fn withdraw(&mut self, consumer: ConsumerId) -> Option<ConsumerId> {
+        let replaces = self.of(consumer)?.replaces;
+        let is_current = |it: &Subscription| it.consumer == consumer;
+        let filter = Arc::clone(&self.of(consumer)?.filter);
+        let was_current = self.of_topic(&filter).is_some_and(is_current);
+        self.remove(consumer);
+        let earlier = replaces.filter(|it| self.position(*it).is_some())?;
+        match self
+            .list
+            .iter_mut()
+            .find(|it| it.replaces == Some(consumer))
+        {
+            Some(later) => later.replaces = Some(earlier),
+            None if was_current => {
+                self.filters.insert(stream::topic(&filter).into(), earlier);
+            }
+            None => return Some(earlier),
+        }
+        None
     }
 
     /// Adds a subscription of a stored session.
@@ -207,13 +267,15 @@ impl Subscriptions {
 
     fn add(&mut self, consumer: ConsumerId, filter: &Arc<str>, requested: RequestedOptions) {
         self.next = consumer.0;
-        self.filters.insert(Arc::clone(filter), consumer);
+        let topic = split(filter).map_or_else(|| Arc::clone(filter), |(topic, _)| topic.into());
+        let replaces = self.filters.insert(topic, consumer);
         self.list.push(Subscription {
             consumer,
             filter: Arc::clone(filter),
             requested,
             returned: 0,
             address: None,
+            replaces,
         });
     }
 
@@ -227,6 +289,7 @@ impl Subscriptions {
         let parts = filter_parts(&subscription.filter);
         let destination = Destination::of(parts.filter, options);
         let is_own = !parts.is_shared()
+            && split(parts.filter).is_none()
             && destination.routing != Some(RoutingType::Anycast)
             && !destination.address.contains(QUALIFIER);
         let may = is_own && subscription.requested.identifier.is_some();
@@ -295,14 +358,18 @@ impl Subscriptions {
 
     /// Starts to unsubscribe from a filter. Returns the consumer to close, if there is such a subscription.
     pub fn unsubscribe(&mut self, filter: &str) -> Option<ConsumerId> {
-        let consumer = self.filters.remove(filter)?;
-        // Its queue gets no further messages, so it must not be merged with other subscriptions.
+        let consumer = self.filters.remove(stream::topic(filter))?;
+        self.stop_merging(consumer);
+        Some(consumer)
+    }
+
+    /// The queue of a subscription that ends gets no further messages, so it must not be merged with others.
+    fn stop_merging(&mut self, consumer: ConsumerId) {
         if let Some(subscription) = self.of(consumer)
             && subscription.address.take().is_some()
         {
             self.mergeable -= 1;
         }
-        Some(consumer)
     }
 
     /// Removes the subscription of a consumer that was closed or refused, and returns its filter.
@@ -310,8 +377,9 @@ impl Subscriptions {
         let at = self.position(consumer)?;
         let subscription = self.list.remove(at);
         self.mergeable -= usize::from(subscription.address.is_some());
-        if self.filters.get(&subscription.filter) == Some(&consumer) {
-            self.filters.remove(&subscription.filter);
+        let topic = stream::topic(&subscription.filter);
+        if self.filters.get(topic) == Some(&consumer) {
+            self.filters.remove(topic);
         }
         Some(subscription.filter)
     }
@@ -336,10 +404,10 @@ fn open(
     retained: bool,
     ticket: Ticket,
 ) -> Box<ConsumerOpen> {
-    let parts = filter_parts(filter);
+    let parts = filter_parts(stream::topic(filter));
     let destination = Destination::of(parts.filter, of.options);
     let owner = parts.queue_owner(of.client_id);
-    Box::new(ConsumerOpen {
+    let mut open = Box::new(ConsumerOpen {
         session: of.session,
         subscription: SubscriptionQueue::Named {
             queue: topic::queue_name(owner, &destination.address),
@@ -363,7 +431,22 @@ fn open(
             && destination.routing != Some(RoutingType::Anycast),
         kept: of.is_kept.then(|| Box::new(requested.keep(filter))),
         ticket,
-    })
+    });
+    if let Some((_, options)) = split(filter) {
+        open.address = [&open.address, options].concat().into();
+        // By this name the engine finds the offset of a stored subscription.
+        open.subscription = SubscriptionQueue::Named {
+            queue: Arc::clone(&open.address),
+            durable: of.is_kept,
+            shared: false,
+        };
+        if requested.no_local {
+            let is_other = no_local::add("", Some(of.client_id));
+            open.selector = format!("{CONNECTION_CLIENT_ID} IS NULL OR {is_other}");
+        }
+        open.retained = false;
+    }
+    open
 }
 
 /// A wildcard in the first level does not match a topic that begins with `$` [MQTT-4.7.2-1].

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use hind_model::advisory;
 use hind_model::command::{Command, ConsumerCommand, Outcome, ResourceCommand};
 use hind_model::event::{Answer, Refusal};
+use hind_model::history::stream;
 use hind_model::id::ConsumerId;
 use hind_model::time::{Instant, Now};
 
@@ -33,6 +34,8 @@ pub(crate) struct Part {
     pub address: Arc<str>,
     /// Present for a browser.
     pub browse: Option<Browse>,
+    /// Present for a stream: what the ids of its messages begin with.
+    pub reader: Option<Arc<str>>,
 }
 
 /// A consumer or browser, as the client sees it.
@@ -184,6 +187,8 @@ impl Consumers {
             destination: source.destination.clone(),
             address: Arc::clone(&source.open.address),
             browse: info.browser.then(|| Browse::new(prefetch)),
+            reader: stream::split(&source.open.address)
+                .map(|_| format!("ID:{}:{}", cx.options.broker_id, info.consumer_id).into()),
         });
         let is_advisory = |it: &Source| it.destination.name.starts_with(advisory::PREFIX);
         let is_topic = |it: &Source| {

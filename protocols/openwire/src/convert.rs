@@ -6,7 +6,7 @@
 
 mod compound;
 pub(crate) mod content;
-mod message_id;
+pub(crate) mod message_id;
 mod object;
 mod outgoing;
 pub(crate) mod persisted;

@@ -76,7 +76,10 @@ impl Consumers {
         };
         let completed = advisory::completed(delivery, cx.options);
         let delivery = completed.as_ref().unwrap_or(delivery);
-        let message = convert(delivery, &receiver, &mut cx.out.scratch);
+        let mut message = convert(delivery, &receiver, &mut cx.out.scratch);
+        if let (Some(reader), Some(id)) = (&part.reader, &mut message.message_id) {
+            convert::message_id::set_of_stream(id, &delivery.message, reader);
+        }
         if let Some(reply_to) = &message.reply_to {
             cx.advise(|it, commands| it.mention(reply_to, commands));
         }

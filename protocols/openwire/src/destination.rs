@@ -209,7 +209,7 @@ fn is_readable(name: &str) -> bool {
 }
 
 /// The Java client removes options such as `?consumer.exclusive=true` itself; others may not.
-fn without_options(name: &str) -> &str {
+pub(crate) fn without_options(name: &str) -> &str {
     name.split_once('?').map_or(name, |(name, _)| name)
 }
 

@@ -9,6 +9,7 @@ use hind_model::address::subscription_name;
 use hind_model::advisory;
 use hind_model::command::{ConsumerOpen, Credit, Settling, Subscription};
 use hind_model::event::{QueueFacts, Refusal};
+use hind_model::history::stream;
 use hind_model::id::SessionId;
 use hind_model::selector::no_local;
 
@@ -49,6 +50,9 @@ pub(crate) fn sources(
         .ok_or_else(|| missing("destination"))?;
     let selector = info.selector.as_deref().unwrap_or_default();
     let mut sources = Vec::new();
+    if let Some(source) = of_stream(info, whole, session, options)? {
+        return Ok(vec![source]);
+    }
     for destination in destination::split(whole)? {
         if destination.name.starts_with(advisory::PREFIX) && !options.support_advisory {
             continue;
@@ -87,19 +91,10 @@ pub(crate) fn sources(
         let is_own_queue = address.routing == RoutingType::Multicast && !is_qualified;
         let retained = info.retroactive && is_own_queue && subscription == Subscription::Temporary;
         let open = ConsumerOpen {
-            session,
-            address: address.name,
             routing,
             subscription,
-            selector: selector.to_owned(),
-            browse: info.browser,
-            no_local: info.no_local,
-            priority: info.priority,
-            credit: Credit::messages(info.prefetch_size.max(0).into()),
-            settling: Settling::ByDelivery,
             retained,
-            kept: None,
-            ticket: UNREPORTED,
+            ..consumer_open(info, session, address.name)
         };
         let filter = no_local::add(selector, info.no_local.then_some(client_id)).into_owned();
         sources.push(Source {
@@ -115,6 +110,56 @@ pub(crate) fn sources(
         return Err(Refusal::LimitReached("size of the selectors of one consumer").into());
     }
     Ok(sources)
+}
+
+/// The source of a destination with the options of a stream, in which neither a comma nor a wildcard has its usual meaning.
+fn of_stream(
+    info: &ConsumerInfo,
+    whole: &Destination,
+    session: SessionId,
+    options: &Options,
+) -> Result<Option<Source>, Refusal> {
+    let Some((name, suffix)) = stream::split(destination::without_options(&whole.name)) else {
+        return Ok(None);
+    };
+    let invalid = |why: &str| Err(Refusal::InvalidStream(why.to_owned()));
+    if name.contains(',') {
+        return invalid("a composite destination cannot be a stream");
+    }
+    if info.subscription_name.is_some() {
+        return invalid("a stream has no durable subscriptions; use x-stream-consumer");
+    }
+    let plain = Destination {
+        kind: whole.kind,
+        name: name.into(),
+    };
+    let address = [&Address::for_consumer(&plain, options).name, suffix].concat();
+    Ok(Some(Source {
+        destination: whole.clone(),
+        open: consumer_open(info, session, address.into()),
+        filter: String::new(),
+        outdated: None,
+        is_exclusive: false,
+        announcement: None,
+    }))
+}
+
+fn consumer_open(info: &ConsumerInfo, session: SessionId, address: Arc<str>) -> ConsumerOpen {
+    ConsumerOpen {
+        session,
+        address,
+        routing: None,
+        subscription: Subscription::Temporary,
+        selector: info.selector.as_deref().unwrap_or_default().to_owned(),
+        browse: info.browser,
+        no_local: info.no_local,
+        priority: info.priority,
+        credit: Credit::messages(info.prefetch_size.max(0).into()),
+        settling: Settling::ByDelivery,
+        retained: false,
+        kept: None,
+        ticket: UNREPORTED,
+    }
 }
 
 /// The most bytes that the copies of a selector take, one for each part of a composite destination.

@@ -34,6 +34,7 @@ mod options;
 mod receipt;
 mod refusal;
 mod session;
+mod stream;
 mod subscription;
 mod transaction;
 mod unsettled;

@@ -9,6 +9,8 @@ use hind_model::address::subscription_name;
 use hind_model::command::{
     ConsumerOpen, Credit, Deliveries, Outcome, Settle, Settling, Subscription as SubscriptionQueue,
 };
+use hind_model::event::Refusal;
+use hind_model::history::stream::CONSUMER;
 use hind_model::id::{ConsumerId, DeliveryId, MessageId, SessionId, Ticket, TransactionId};
 
 use crate::codec::{ClientCommand, Frame, Version};
@@ -16,6 +18,7 @@ use crate::destination::{Destination, routing_type};
 use crate::fault::Fault;
 use crate::options::Options;
 use crate::unsettled::{Settled, Unsettled};
+use crate::{refusal, stream};
 
 const CLAUSE: &str = "STOMP 1.2 §SUBSCRIBE";
 
@@ -38,14 +41,14 @@ pub(crate) enum AckMode {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Window {
     Unlimited,
-    OneAtATime,
+    Messages(i64),
     Bytes { size: i64, returned: i64 },
 }
 
 impl Window {
     fn of_bytes(bytes: i64) -> Self {
         match bytes {
-            0 => Self::OneAtATime,
+            0 => Self::Messages(1),
             size if size < 0 => Self::Unlimited,
             size => Self::Bytes { size, returned: 0 },
         }
@@ -57,7 +60,7 @@ impl Window {
                 messages: Credit::UNLIMITED,
                 bytes: Credit::UNLIMITED,
             },
-            Self::OneAtATime => Credit::messages(1),
+            Self::Messages(count) => Credit::messages(count),
             Self::Bytes { size, .. } => Credit::bytes(size),
         }
     }
@@ -67,7 +70,7 @@ impl Window {
     fn replenish(self, settled: Settled) -> Option<Credit> {
         let credit = match self {
             Self::Unlimited => return None,
-            Self::OneAtATime => Credit {
+            Self::Messages(_) => Credit {
                 messages: i64::try_from(settled.messages).unwrap_or(i64::MAX),
                 bytes: 0,
             },
@@ -84,7 +87,7 @@ impl Window {
     fn replenish_in_bulk(&mut self, settled: Settled) -> Option<Credit> {
         let credit = self.replenish(settled)?;
         match self {
-            Self::Unlimited | Self::OneAtATime => Some(credit),
+            Self::Unlimited | Self::Messages(_) => Some(credit),
             Self::Bytes { size, returned } => {
                 *returned = returned.saturating_add(credit.bytes);
                 (*returned > *size / 4).then(|| Credit {
@@ -216,8 +219,16 @@ impl Subscriptions {
         if self.by_id.len() == Self::OPEN {
             return Err(Fault::limit("subscriptions", Self::OPEN));
         }
-        let resolved = Destination::resolve(destination, options);
-        let subscription = subscription(frame, id.clone(), &resolved, options, client_id)?;
+        let mut resolved = Destination::resolve(destination, options);
+        let is_stream = stream::resolve(frame, &mut resolved).map_err(|it| refusal::fault(&it))?;
+        let mut subscription = subscription(frame, id.clone(), &resolved, options, client_id)?;
+        if is_stream && subscription.durable_queue.is_some() {
+            let why = format!("a stream has no durable subscriptions; use {CONSUMER}");
+            return Err(refusal::fault(&Refusal::InvalidStream(why)));
+        }
+        if (is_stream || destination.starts_with("/amq/queue/")) && !subscription.is_auto() {
+            subscription.window = prefetch(frame)?.unwrap_or(subscription.window);
+        }
         self.last += 1;
         let consumer = ConsumerId(self.last);
         let open = consumer_open(frame, &subscription, resolved, session);
@@ -440,6 +451,26 @@ fn window(frame: &Frame<'_>, ack: AckMode, options: &Options) -> Result<Window, 
             Window::of_bytes(options.consumer_window_bytes)
         }
     })
+}
+
+/// The window that RabbitMQ's `prefetch-count` asks for. As in Artemis, other subscriptions ignore that header.
+fn prefetch(frame: &Frame<'_>) -> Result<Option<Window>, Fault> {
+    const NAME: &str = "prefetch-count";
+    let Some(value) = frame.header(NAME) else {
+        return Ok(None);
+    };
+    Ok(Some(match value.trim().parse::<u32>() {
+        Ok(0) => Window::Unlimited,
+        Ok(count) => Window::Messages(count.into()),
+        Err(_) => {
+            return Err(Fault::header_value(
+                CLAUSE,
+                NAME,
+                value,
+                "a number of messages",
+            ));
+        }
+    }))
 }
 
 /// The queue of a durable subscription: `<client-id>.<name>`, as in Artemis.

@@ -2,6 +2,7 @@
 //! Attaching a link: the sequence of engine requests between the client's attach frame and the broker's [AMQP 2.6.3].
 
 mod reply;
+mod stream_source;
 
 use std::sync::Arc;
 
@@ -62,6 +63,8 @@ pub(crate) struct Attaching {
     pub served: Option<Served>,
     /// The node id of the source, if it is the link of a mirror.
     mirror: Option<Arc<str>>,
+    /// The source is a history.
+    is_stream: bool,
 }
 
 /// The engine request whose reply the link waits for.
@@ -79,6 +82,8 @@ enum Step {
     Federated(Box<ConsumerOpen>),
     /// Looking up a subscription by the link's name.
     Lookup(Box<ConsumerOpen>),
+    /// Querying whether one of RabbitMQ's names for a queue stands for a stream.
+    Alias(Box<ConsumerOpen>),
     /// Querying the routing types of the address, to check the requested one.
     Address(Box<ConsumerOpen>),
     /// Opening the consumer. `true`: a subscription with the same name and another definition may be replaced.
@@ -154,6 +159,7 @@ impl Attaching {
             resumed: None,
             served: Served::of(attach),
             mirror: None,
+            is_stream: false,
         };
         match attach.role {
             Role::Sender => attaching.begin_receiver(attach, endpoint, cx)?,
@@ -304,6 +310,11 @@ impl Attaching {
             // A named subscription always consumes, even with the distribution mode `copy`.
             open.browse = false;
         }
+        self.find_source(open, (attach, source), endpoint, cx)
+    }
+
+    /// Opens the consumer of a queue or topic, after a check of the routing type that it asks for.
+    fn open_node(&mut self, open: Box<ConsumerOpen>, endpoint: Endpoint, cx: &mut Context<'_>) {
         if open.routing.is_some() && !open.address.contains(QUALIFIER) {
             let address = Arc::clone(&open.address);
             let query = ResourceCommand::QueryAddress { address };
@@ -312,7 +323,6 @@ impl Attaching {
         } else {
             self.open(open, true, endpoint, cx);
         }
-        Ok(())
     }
 
     /// The client is another site's federation. The queue of an address has the selector as its filter.
@@ -418,6 +428,10 @@ impl Attaching {
             Step::Target(node) | Step::RetainedTarget(node) | Step::DynamicTarget(node) => {
                 Some(self.receiver(node, endpoint, cx))
             }
+            Step::Alias(open) => {
+                self.open_node(open, endpoint, cx);
+                None
+            }
             Step::Address(open) => {
                 self.open(open, true, endpoint, cx);
                 None
@@ -451,6 +465,11 @@ impl Attaching {
                     condition::NOT_FOUND,
                     format!("Unknown subscription link: {}", queue.name),
                 ));
+            }
+            Step::Alias(open) if queue.name != open.address => {
+                let mut open = open.clone();
+                open.address = Arc::clone(&queue.name);
+                return self.open_stream(open, endpoint, cx).map(|()| None);
             }
             Step::Lookup(open) => {
                 open.address = format!("{}{QUALIFIER}{}", queue.address, queue.name).into();

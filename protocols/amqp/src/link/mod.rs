@@ -4,7 +4,9 @@
 pub(crate) mod attach;
 pub(crate) mod coordinator;
 pub(crate) mod filter;
+mod filter_expression;
 pub(crate) mod receiver;
 pub(crate) mod resume;
 pub(crate) mod sender;
+mod stream;
 pub(crate) mod terminus;

@@ -18,5 +18,6 @@ mod sasl;
 mod sessions;
 mod settlement;
 mod sites;
+mod streams;
 mod transactions;
 mod transfers;

@@ -181,11 +181,34 @@ pub fn acknowledge(
 /// Appends a SUBACK with one reason for each filter. In MQTT 3.1.1 every refusal is 0x80 [MQTT-3.9.3-2]. MQTT 3.1 has no
 /// failure code, so it gets "QoS 0 granted".
 pub fn sub_ack(packet_id: u16, reasons: &[Reason], version: Version, out: &mut BytesMut) {
-    let properties = usize::from(version == Version::V5);
+    explained_sub_ack(packet_id, (reasons, None), version, out);
+}
+
+/// Appends a SUBACK, in MQTT 5.0 with this Reason String.
+pub(crate) fn explained_sub_ack(
+    packet_id: u16,
+    (reasons, text): (&[Reason], Option<&str>),
+    version: Version,
+    out: &mut BytesMut,
+) {
+    let is_v5 = version == Version::V5;
+    let text = text.filter(|_| is_v5);
+    let length = text.map_or(0, |it| 3 + it.len());
+    let properties = if is_v5 {
+        variable_len(length) + length
+    } else {
+        0
+    };
     out.put_u8(0x90);
     put_variable(2 + properties + reasons.len(), out);
     out.put_u16(packet_id);
-    out.put_bytes(0, properties);
+    if is_v5 {
+        put_variable(length, out);
+    }
+    if let Some(text) = text {
+        out.put_u8(id::REASON_STRING);
+        put_string(text.as_bytes(), out);
+    }
     for reason in reasons {
         out.put_u8(match version {
             Version::V5 => reason.code(),

@@ -25,6 +25,7 @@ mod text;
 pub use acknowledge::Acknowledge;
 pub use connect::{Answer, Connect, RefusedConnect, Will};
 pub use disconnect::{Auth, Disconnect};
+pub(crate) use encoder::explained_sub_ack;
 pub use encoder::{ConnAck, PublishHead, PublishProperties, auth, disconnect, ping_response};
 pub use encoder::{acknowledge, sub_ack, unsub_ack};
 pub use frame::{Frame, Kind, Limits};

@@ -73,6 +73,13 @@ impl<'a> Subscribe<'a> {
             entries,
         })
     }
+
+    /// The properties in the body of a valid SUBSCRIBE.
+    pub(crate) fn properties(body: &'a [u8], version: Version) -> PropertyBlock<'a> {
+        let rest = body.get(2..).filter(|_| version == Version::V5);
+        let read = |rest| PropertyBlock::read(&mut Cursor::new(rest), Carrier::Subscribe).ok();
+        rest.and_then(read).unwrap_or_default()
+    }
 }
 
 fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'_>, Malformed> {

@@ -53,6 +53,8 @@ pub(crate) struct ClientLimits {
     pub packet_max: usize,
     /// The highest topic alias that the client accepts.
     pub topic_alias_maximum: u16,
+    /// Request Problem Information: a SUBACK may have a Reason String.
+    pub wants_reasons: bool,
 }
 
 /// Why a well-formed CONNECT is rejected.
@@ -203,12 +205,14 @@ fn client_limits<'a>(connect: &Connect<'a>, options: &Options) -> (ClientLimits,
         receive_maximum: options.default_in_flight_maximum,
         packet_max: Options::PACKET_MAX as usize,
         topic_alias_maximum: 0,
+        wants_reasons: true,
     };
     for property in connect.properties.iter() {
         match property {
             Property::SessionExpiryInterval(seconds) => limits.session_expiry = seconds,
             Property::ReceiveMaximum(maximum) => limits.receive_maximum = maximum,
             Property::MaximumPacketSize(bytes) => limits.packet_max = bytes as usize,
+            Property::RequestProblemInformation(is_set) => limits.wants_reasons = is_set,
             Property::TopicAliasMaximum(maximum) => limits.topic_alias_maximum = maximum,
             Property::AuthenticationMethod(name) => method = Some(name),
             _ => {}

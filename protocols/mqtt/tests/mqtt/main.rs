@@ -16,5 +16,6 @@ mod options;
 mod publishing;
 mod resuming;
 mod splitting;
+mod streams;
 mod subscribing;
 mod tokens;

@@ -7,14 +7,17 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use hind_model::message::Message;
+use hind_model::history::stream;
 use hind_model::message::properties::NATIVE_MESSAGE_ID;
+use hind_model::message::{Message, Value};
 
 use super::header;
 use crate::codec::{MessageId, ProducerId};
 
 /// The first wire format version in which an id has a text of its own.
 const TEXT_VIEW_SINCE: u8 = 10;
+/// Older Java clients cannot track a sequence number above this.
+const SEQUENCE_MAX: u64 = i32::MAX as u64;
 
 /// The producer and the sequence number as the Java client prints them, if the id has a producer.
 pub(super) fn key(id: &MessageId) -> Option<String> {
@@ -69,8 +72,6 @@ pub(super) fn for_consumer(
     broker_id: &str,
     version: u8,
 ) -> MessageId {
-    // Older Java clients cannot track a sequence number above this.
-    const SEQUENCE_MAX: u64 = i32::MAX as u64;
     if let Some(id) = of_producer.filter(|_| version < TEXT_VIEW_SINCE || !message.is_copy()) {
         return id;
     }
@@ -84,6 +85,21 @@ pub(super) fn for_consumer(
         producer_sequence_id: (message.id.0 % SEQUENCE_MAX).cast_signed(),
         broker_sequence_id: 0,
     }
+}
+
+/// Replaces the id of a message from a stream by one that is made from its offset and `reader`, which names the broker and the
+/// consumer. The client then discards what that consumer gets again after a failover, but not what another one has read.
+pub(crate) fn set_of_stream(id: &mut MessageId, message: &Message, reader: &Arc<str>) {
+    let Some(Value::Long(offset)) = message.properties.get(stream::OFFSET) else {
+        return;
+    };
+    id.text_view = id.text_view.take().or_else(|| key(id).map(Arc::from));
+    id.producer_id = Some(ProducerId {
+        connection_id: Arc::clone(reader),
+        value: offset / SEQUENCE_MAX.cast_signed(),
+        session_id: -1,
+    });
+    id.producer_sequence_id = offset % SEQUENCE_MAX.cast_signed();
 }
 
 /// The sender's id for the message. That of AMQP names its type, so that a reply can repeat it as its correlation id.

@@ -19,5 +19,6 @@ mod options;
 mod receipts;
 mod send;
 mod splitting;
+mod streams;
 mod subscribe;
 mod transactions;

@@ -19,6 +19,7 @@ use crate::link::filter::Filters;
 use crate::link::receiver::{Receiver, RetainedTags};
 use crate::link::resume;
 use crate::link::sender::Sender;
+use crate::link::stream;
 use crate::link::terminus::Node;
 use crate::site::Entries;
 use crate::site::mirror::{self, Incoming};
@@ -129,7 +130,9 @@ impl Attaching {
         let attach = read(&self.encoded);
         let mut sender = Sender::new(endpoint.consumer());
         sender.is_settled = attach.snd_settle_mode == Some(1);
-        sender.tunnel = tunnel::agreed(&attach.offered_capabilities, cx);
+        // A tunnelled message has no message annotations for its offset.
+        sender.tunnel =
+            tunnel::agreed(&attach.offered_capabilities, cx).filter(|_| !self.is_stream);
         sender.message_size_max = message_size_max(&attach);
         let served = self.served.as_ref();
         sender.site = served.map(|it| Box::new(Outbound::Served(it.resource())));
@@ -165,11 +168,17 @@ impl Attaching {
             source.address = Some(Value::String(name));
             source.dynamic_node_properties = Some(DELETE_ON_CLOSE);
         }
-        let wanted = match &attach.source {
+        let mut wanted = match &attach.source {
             Some(source) => Filters::of(source),
             None => Filters::of_queue(&open.selector, &cx.remote_open.container_id),
         };
-        let count = wanted.write(&mut filter);
+        let mut count = 0;
+        if self.is_stream {
+            count = stream::write_filters(&source, &mut filter);
+            (wanted.no_local, source.durable) = (false, None);
+            source.distribution_mode = Some(Symbol("copy"));
+        }
+        count += wanted.write(&mut filter);
         source.filter = (count > 0).then_some(Map(Items {
             count,
             encoded: &filter,
