@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use hind_model::command::{Command as Engine, ConsumerCommand};
 use hind_model::event::{Concluded, Conclusion, Event, Refusal};
 use hind_model::id;
 use hind_openwire::codec::AckType::{
@@ -254,6 +255,24 @@ fn a_composite_consumer_is_closed_entirely_if_one_part_is_refused() {
         "javax.jms.InvalidDestinationException"
     );
     assert_eq!(client.steps(), ["Close", "Close"]);
+}
+
+#[test]
+fn the_options_of_a_stream_are_neither_a_composite_nor_wildcards() {
+    let named = |name| ConsumerInfo {
+        destination: queue(name),
+        ..consumer_info(1)
+    };
+    let (mut client, name) = (Client::connected(), "q;x-stream-filter=a,>");
+    client.sends(named("other,q;x-stream-offset=first"));
+    assert!(client.exception().1.contains("composite"));
+    client.sends(named(name));
+    let commands = client.confirm_all();
+    let opened = commands.iter().filter_map(|it| match it {
+        Engine::Consumer(_, ConsumerCommand::Open(open)) => Some(&*open.address),
+        _ => None,
+    });
+    assert_eq!(Vec::from_iter(opened), [name]);
 }
 
 #[test]
