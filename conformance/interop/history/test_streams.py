@@ -175,6 +175,13 @@ def test_a_jms_topic_with_options_is_read_or_refused(keeping, session, protocol)
         own.createProducer(own.createQueue(topic.getTopicName())).send(own.createTextMessage("lost"))
 
 
+def test_a_core_topic_with_options_is_refused_by_a_broker_without_histories(broker, session):
+    own = session("core", broker=broker)
+    with pytest.raises(JException, match="for consumers of a queue destination"):
+        own.createConsumer(own.createTopic(Wanted("news").destination))
+    own.close()
+
+
 def test_an_openwire_failover_client_reads_a_message_again_with_its_id(keeping, session):
     address, own = next(addresses), session("openwire", url="failover:(tcp://{})?jms.prefetchPolicy.all=0")
     sent = own.createTextMessage("a")

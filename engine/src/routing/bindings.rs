@@ -427,9 +427,7 @@ pub(crate) fn check_new_binding(cx: &Context, name: &str) -> Result<(), Refusal>
     if weight >= cx.settings.limits.binding_bytes {
         return Err(Refusal::LimitReached("addresses and queues"));
     }
-    if let Some((address, _)) = cx.state.stream_in(name)
-        && cx.settings.address_settings.has_history()
-    {
+    if let Some((address, _)) = cx.state.stream_in(name) {
         let why = format!("the options after {address} are for consumers of a queue destination");
         return Err(Refusal::InvalidStream(why));
     }
