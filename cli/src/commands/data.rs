@@ -28,7 +28,7 @@ const MQTT_STATE: &str = "$sys.mqtt.";
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Import all messages from an XML file into a running broker.
+    /// Import all messages from an XML file into a running broker. The file has no histories.
     Imp(Box<ImportArguments>),
     /// Export the addresses, queues and messages of a stopped broker as XML, for `data imp` of Hind or Artemis.
     Exp(Box<export::ExportArguments>),

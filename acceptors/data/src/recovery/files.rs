@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_disk::data_directory;
 use hind_engine::state::State;
-use hind_engine::storage::file::File;
+use hind_engine::storage::file::{FIRST_HISTORY_PAGE, File, HISTORY_PREFIX, is_history};
 use hind_engine::storage::index_set::IndexSet;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::part::Part;
@@ -96,17 +96,22 @@ fn lost_in_page(
     for entry in Entries::new(page, 0, &bytes, true) {
         intact.insert(entry.index);
     }
-    for (queue, share) in state.pages.get(page).into_iter().flat_map(|it| it.shares()) {
-        let count = share
-            .pending
-            .iter()
-            .filter(|index| !intact.contains(*index))
-            .count() as u64;
+    let Some(known) = state.pages.get(page) else {
+        return Ok(());
+    };
+    let is_lost = |index: &u32| !intact.contains(*index);
+    let of_queues = known.shares().map(|(queue, share)| {
+        let queue = state.queues.get(*queue).map(|it| it.name().to_string());
+        (queue, share.pending.iter().filter(is_lost).count() as u64)
+    });
+    let of_history =
+        is_history(page).then(|| (None, (0..known.messages).filter(is_lost).count() as u64));
+    for (queue, count) in of_queues.chain(of_history) {
         report
             .lost_messages
             .extend((count > 0).then(|| LostMessages {
                 file: File::Page(page).name(),
-                queue: state.queues.get(*queue).map(|it| it.name().to_string()),
+                queue,
                 count,
                 why: why.to_owned(),
             }));
@@ -140,16 +145,18 @@ fn lost_bodies(bodies: BTreeMap<LargeId, String>, state: &State, report: &mut Re
     }
 }
 
-/// The pages that have a file, ascending.
+/// The pages of queues and histories that have a file, ascending.
 pub(super) fn pages(directories: &Directories) -> io::Result<Vec<PageId>> {
     let mut pages = Vec::new();
     if directories.paging.is_dir() {
         for entry in fs::read_dir(&directories.paging)? {
             let name = entry?.file_name();
-            let number = name
-                .to_str()
-                .and_then(|it| it.strip_prefix("hind-page-")?.strip_suffix(".hpg"));
-            pages.extend(number.and_then(|it| it.parse().ok()).map(PageId));
+            let id = |(prefix, first): (&str, u64)| {
+                let number = name.to_str()?.strip_prefix(prefix)?.strip_suffix(".hpg")?;
+                first.checked_add(number.parse().ok()?).map(PageId)
+            };
+            let kinds = [("hind-page-", 0), (HISTORY_PREFIX, FIRST_HISTORY_PAGE.0)];
+            pages.extend(kinds.into_iter().find_map(id));
         }
     }
     pages.sort_unstable();

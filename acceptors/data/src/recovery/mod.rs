@@ -5,6 +5,7 @@
 //! kept. An interrupted run is finished by the next.
 
 pub(crate) mod files;
+mod histories;
 pub(crate) mod journal;
 mod rebuild;
 mod report;
@@ -22,7 +23,7 @@ use hind_system::entropy;
 
 use journal::Journal;
 use rebuild::Rebuild;
-pub use report::{Gap, LostMessages, Report};
+pub use report::{Gap, KeptHistory, LostMessages, Report};
 
 /// Recovers the data of the broker that these settings describe. Relative directories are seen from `instance`.
 ///
@@ -60,6 +61,7 @@ pub fn recover(settings: &Settings, instance: &Path) -> io::Result<Report> {
         old.commit_replacement()?;
     }
     files::check(&restored, &directories, &mut report)?;
+    report.histories = histories::kept(&restored, &report.lost_messages);
     let queues = restored.queues.iter();
     report.queues = queues
         .map(|it| (it.name().to_string(), restored.message_count(it.id())))

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use hind_engine::state::State;
+use hind_engine::storage::file::is_history;
 use hind_engine::storage::index_set::IndexSet;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::record::{LastAddress, MessageRecord, Record};
@@ -16,7 +17,7 @@ use hind_model::id::{PageId, QueueId};
 use hind_startup::options::Directories;
 
 use super::journal::{Journal, newer};
-use super::{Gap, Report, files};
+use super::{Gap, Report, files, histories};
 
 /// The lost records may have reserved ids. The new journal continues this far above the highest that is known.
 const ID_MARGIN: u64 = 1 << 32;
@@ -99,6 +100,7 @@ impl<'a> Rebuild<'a> {
         );
         if !report.gaps.is_empty() {
             self.adopt_pages()?;
+            self.restore_histories()?;
         }
         let directories = self.directories;
         for record in self
@@ -177,7 +179,7 @@ impl<'a> Rebuild<'a> {
     /// A page file whose record is lost would be deleted at the next start: its messages go into the journal.
     fn adopt_pages(&mut self) -> io::Result<()> {
         for page in files::pages(self.directories)? {
-            if self.described.contains(&page) {
+            if self.described.contains(&page) || is_history(page) {
                 continue;
             }
             let bytes = files::read_page(page, self.directories)?;
@@ -202,6 +204,24 @@ impl<'a> Rebuild<'a> {
                 if !record.routes.is_empty() {
                     self.append(&Record::Message(record));
                 }
+            }
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Gives histories their names back, and puts the messages of their files that have no record into the journal.
+    fn restore_histories(&mut self) -> io::Result<()> {
+        let mut on_disk = files::pages(self.directories)?;
+        on_disk.retain(|it| is_history(*it));
+        for id in histories::unnamed(&self.state) {
+            if let Some(bounds) = histories::bounds(id, &on_disk, &self.state, self.directories) {
+                self.append(&Record::History(bounds));
+            }
+        }
+        for page in on_disk {
+            for entry in histories::entries(page, &self.state, self.directories)? {
+                self.append(&Record::History(entry));
             }
             self.flush()?;
         }

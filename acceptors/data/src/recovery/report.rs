@@ -19,6 +19,21 @@ pub struct Report {
     pub lost_messages: Vec<LostMessages>,
     /// Each queue with its number of messages, the lost ones included.
     pub queues: Vec<(String, u64)>,
+    /// Each history.
+    #[doc(hidden)]
+    pub histories: Vec<KeptHistory>,
+}
+
+/// What is left of the history of an address.
+#[doc(hidden)]
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct KeptHistory {
+    /// The address.
+    pub address: String,
+    /// The messages that can be read.
+    pub kept: u64,
+    /// The offsets within its bounds that have no readable message.
+    pub lost: u64,
 }
 
 /// Journal records that follow one another and cannot be read.
@@ -39,7 +54,7 @@ pub struct Gap {
 pub struct LostMessages {
     /// The file's name.
     pub file: String,
-    /// The queue; `None` for a body whose message is in a page, retained, or in a prepared transaction.
+    /// The queue; `None` for the page of a history, and for a body whose message is in a page, retained, or in a prepared transaction.
     pub queue: Option<String>,
     /// The number of lost messages.
     pub count: u64,

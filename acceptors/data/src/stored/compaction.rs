@@ -11,7 +11,7 @@ use std::path::Path;
 use hind_config::Settings;
 use hind_engine::state::State;
 use hind_engine::storage::Storage;
-use hind_engine::storage::record::{Key, PagedRecord, Record};
+use hind_engine::storage::record::{HistoryRecord, Key, PagedRecord, Record};
 use hind_engine::storage::request::Request;
 use hind_ha::identity::{Mark, NodeState};
 use hind_model::id::PageId;
@@ -108,6 +108,10 @@ fn begin_epoch(
 /// A broker would write the page's file instead. The next start does that.
 fn rewrite_open_page(id: PageId, state: &State, storage: &mut Storage) {
     storage.live().dead(Key::OpenPage(id));
+    for entry in state.pages.history_entries(id) {
+        storage.append(&Record::History(HistoryRecord::Entry(entry)), false, true);
+    }
+    // The page of a history has nothing that is pending for a queue.
     let Some(page) = state.pages.get(id) else {
         return;
     };

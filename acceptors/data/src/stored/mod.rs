@@ -12,7 +12,9 @@ use std::sync::Arc;
 use hind_config::Settings;
 use hind_disk::lock_file::LockFile;
 use hind_disk::{foreign, read_ahead, segment_number};
+use hind_engine::address::histories::History;
 use hind_engine::state::State;
+use hind_engine::storage::record::{HistoryId, StoredOffset};
 use hind_engine::storage::request::Segment;
 use hind_engine::storage::{Manifest, Storage};
 use hind_ha::identity::{NodeState, stated_level};
@@ -209,6 +211,13 @@ impl StoredData {
         let made = &self.state.made;
         let settings = made.of(SettingKind::Address).chain(&self.security_settings);
         settings.chain(made.of(SettingKind::Divert))
+    }
+
+    /// The histories, oldest first, each with the offsets of its named consumers.
+    #[doc(hidden)]
+    pub fn histories(&self) -> impl Iterator<Item = (&History, Vec<&StoredOffset>)> {
+        let histories = &self.state.histories;
+        (histories.after(HistoryId(0))).map(|it| (it, histories.offsets(it).collect()))
     }
 
     /// The remembered duplicate ids, with their addresses.

@@ -94,6 +94,7 @@ impl Listing<'_> {
         if !arguments.skip_journal {
             self.branches()?;
             self.mqtt()?;
+            self.histories()?;
             for (address, id) in data.duplicate_ids() {
                 let id = self.private("id", || binary(id));
                 self.line(&format!("duplicate-id address={address:?}{id}"))?;
@@ -228,6 +229,26 @@ impl Listing<'_> {
                 self.private("client-id", || format!("{:?}", session.client_id)),
                 self.private("filters", || format!("{:?}", session.filters))
             ))?;
+        }
+        Ok(())
+    }
+
+    /// Their messages are left out: there may be millions, and a consumer can read them.
+    fn histories(&mut self) -> io::Result<()> {
+        for (history, offsets) in self.data.histories() {
+            let (bounds, pages) = (history.bounds(), history.pages().count());
+            self.line(&format!(
+                "history {:?} first={} next={} pages={pages} bytes={}{}",
+                bounds.address,
+                bounds.first,
+                bounds.next,
+                history.bytes(),
+                unless_zero("last-time", bounds.time)
+            ))?;
+            for stored in offsets {
+                let name = self.private("consumer", || format!("{:?}", stored.name));
+                self.line(&format!("  stored-offset {}{name}", stored.offset))?;
+            }
         }
         Ok(())
     }

@@ -67,6 +67,14 @@ fn print(report: &Report) -> Outcome {
         let kept = count.saturating_sub(lost.map(|it| it.count).sum());
         print_line!("Kept: {kept} messages of queue {}", queue.escape_debug());
     }
+    for history in &report.histories {
+        for (verdict, count) in [("Lost", history.lost), ("Kept", history.kept)] {
+            if count > 0 {
+                let address = history.address.escape_debug();
+                print_line!("{verdict}: {count} messages of the history of {address}");
+            }
+        }
+    }
     if let Some(directory) = &report.kept_in {
         print_line!(
             "The damaged journal is kept in {}; delete it when you no longer need it.",

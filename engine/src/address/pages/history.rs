@@ -12,7 +12,9 @@ use crate::address::history_part::HistoryPart;
 use crate::storage::Liveness;
 use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::page::timed_entry_size;
-use crate::storage::record::{HistoryPage, HistoryPlace, Key, MessageRecord};
+use crate::storage::record::{
+    EntryContent, HistoryEntry, HistoryPage, HistoryPlace, Key, MessageRecord, PagePlace,
+};
 
 impl Page {
     /// What the page of a history takes on the disk once it is written, with its large bodies.
@@ -106,6 +108,29 @@ impl Pages {
         let acquire = |body: &LargeId| self.large.acquire(*body);
         record.large.values().for_each(acquire);
         (before.into_values()).for_each(|body| self.large.release(body));
+    }
+
+    /// The messages of a history's page that are not in its file, as records that need no other.
+    #[doc(hidden)]
+    pub fn history_entries(&self, id: PageId) -> impl Iterator<Item = HistoryEntry> {
+        self.of_history(id)
+            .into_iter()
+            .flat_map(move |(page, part)| {
+                page.unwritten
+                    .iter()
+                    .map(move |Unwritten { index, record }| HistoryEntry {
+                        at: HistoryPlace {
+                            history: part.history,
+                            place: PagePlace {
+                                page: id,
+                                index: *index,
+                            },
+                            offset: part.first + u64::from(*index),
+                            time: part.time_of(*index),
+                        },
+                        content: EntryContent::Own(record.clone()),
+                    })
+            })
     }
 
     /// The record of a sealed page of a history.

@@ -14,6 +14,7 @@ pub enum Loss {
     PreparedSend,
     PreparedAcknowledgement,
     Forwarding,
+    History,
     DeliveryCount,
     AmqpEncoding,
     TextAsBytes,
@@ -43,6 +44,9 @@ impl Loss {
             }
             Self::Forwarding => {
                 "messages wait for another cluster node, and name its queues by ids that an import changes"
+            }
+            Self::History => {
+                "histories are not exported, nor the offsets of their consumers; an import begins new ones"
             }
             Self::DeliveryCount => "delivery counts are not exported",
             Self::AmqpEncoding => "AMQP messages are converted to Core",
@@ -114,6 +118,7 @@ impl Losses {
             }
         }
         if queues.is_all() {
+            self.add(Loss::History, data.histories().count());
             self.add(Loss::Session, data.sessions().count());
             self.add(Loss::Setting, data.settings().count());
             self.add(Loss::DuplicateId, data.duplicate_ids().count());
