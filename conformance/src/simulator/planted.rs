@@ -71,8 +71,8 @@ pub enum Planted {
     TakesClosedPortForDeath,
     /// In what recovery reads, every stored offset is 0. The same as a broker that keeps them only in memory.
     ForgetsStoredOffsets,
-    /// In what recovery reads, the messages of open pages have the next higher offset. The same as a broker that counts them anew.
-    ShiftsHistoryOffsets,
+    /// The third process of a run has no history settings. The same as a broker that confirms a message without its entry.
+    SuspendsHistory,
     /// The broker is told twice the limit that its histories are held to. The same as retention that runs late.
     KeepsHistoryTooLong,
 }
@@ -103,7 +103,7 @@ impl Planted {
         Self::ElectsReplacedReplica,
         Self::TakesClosedPortForDeath,
         Self::ForgetsStoredOffsets,
-        Self::ShiftsHistoryOffsets,
+        Self::SuspendsHistory,
         Self::KeepsHistoryTooLong,
     ];
 
@@ -163,7 +163,7 @@ impl Planted {
     pub fn is_of_histories(self) -> bool {
         matches!(
             self,
-            Self::ForgetsStoredOffsets | Self::ShiftsHistoryOffsets | Self::KeepsHistoryTooLong
+            Self::ForgetsStoredOffsets | Self::SuspendsHistory | Self::KeepsHistoryTooLong
         )
     }
 
@@ -185,12 +185,15 @@ impl Planted {
             | Self::MirrorSkipsAcknowledgements
             | Self::ElectsReplacedReplica
             | Self::TakesClosedPortForDeath
+            | Self::SuspendsHistory
             | Self::KeepsHistoryTooLong => {}
             Self::ForgetsStoredOffsets => {
-                change_numbers(segment, content, (journal::STORED_OFFSET, 16), |_| 0)
-            }
-            Self::ShiftsHistoryOffsets => {
-                change_numbers(segment, content, (journal::HISTORY_ENTRY, 8), |it| it + 1)
+                for record in journal::records(segment, content) {
+                    if record.kind == journal::STORED_OFFSET {
+                        content[record.payload()][16..24].fill(0);
+                        journal::make_whole(content, &record);
+                    }
+                }
             }
             Self::ForgetsAcknowledgements
             | Self::ForgetsPageAcknowledgements
@@ -223,23 +226,6 @@ impl Planted {
                     journal::make_whole(content, &record);
                 }
             }
-        }
-    }
-}
-
-/// Changes the number at one place in the payload of every record of a kind.
-fn change_numbers(
-    segment: Segment,
-    content: &mut [u8],
-    (kind, at): (u8, usize),
-    change: fn(u64) -> u64,
-) {
-    for record in journal::records(segment, content) {
-        if record.kind == kind
-            && let Some(number) = content[record.payload()][at..].first_chunk_mut()
-        {
-            *number = change(u64::from_le_bytes(*number)).to_le_bytes();
-            journal::make_whole(content, &record);
         }
     }
 }

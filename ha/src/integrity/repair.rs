@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use hind_engine::state::State;
-use hind_engine::storage::file::File;
+use hind_engine::storage::file::{FIRST_HISTORY_PAGE, File};
 use hind_engine::storage::large_message::CHUNK;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion};
@@ -306,7 +306,7 @@ impl Round {
 /// Whether the file was begun before the last epoch that both brokers shared had ended.
 fn peer_may_have(state: &NodeState, file: File) -> bool {
     let id = match file {
-        File::Page(page) => page.0,
+        File::Page(page) => page.0 % FIRST_HISTORY_PAGE.0,
         File::Body(body) => body.0,
     };
     let shared = state

@@ -12,7 +12,7 @@ use crate::simulator::disk::Disk;
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::node::Process;
 
-/// Checks the files, and returns their number. `may_be_lost`: the broker has no peer to repair a file from.
+/// Checks the files, and returns their number. `may_be_lost`: the file was damaged, and need not be repaired yet.
 ///
 /// # Errors
 /// A file is left over, missing or incomplete.

@@ -62,8 +62,6 @@ pub const PACKET_SENT: u8 = 25;
 /// The number of a packet identifier that a client has given to a message of QoS 2.
 pub const PACKET_TAKEN: u8 = 28;
 
-/// The number of a message in the open page of a history.
-pub const HISTORY_ENTRY: u8 = 42;
 /// The number of a named consumer's offset.
 pub const STORED_OFFSET: u8 = 44;
 

@@ -2,6 +2,7 @@
 //! Connects the readers of histories to the world's event loop and network, and runs the checks of histories.
 
 use hind_engine::notice::history::HistoryEvent;
+use hind_engine::storage::file::is_history;
 use hind_model::id::PageId;
 
 use super::machine::Machine;
@@ -22,6 +23,9 @@ use crate::simulator::random::Random;
 pub(super) const FIRST: usize = 300;
 /// How long readers may take to catch up, and disks to settle, once the faults have stopped.
 const SETTLING_MAX: u64 = 60_000 * MILLISECOND;
+
+/// The most files that are damaged in the run of a pair.
+const SPOILED_MAX: usize = 4;
 
 /// The histories of a run that has them.
 #[derive(Debug)]
@@ -73,6 +77,9 @@ impl World {
         let works = self.phase == Phase::Work;
         let pause = self.random.between(100_000, 1_500_000) * if works { self.pace } else { 20 };
         self.later(pause, WorldEvent::ClientStep(client));
+        if works && self.random.chance(2) {
+            self.spoil_history();
+        }
         self.select_machine_of(link);
         match link {
             Some(link) if works && self.random.chance(5) => self.hang_up(client, link),
@@ -136,6 +143,44 @@ impl World {
         }
     }
 
+    /// Damages the file of a history under an active broker whose replica has a good copy. All such faults hit one machine.
+    fn spoil_history(&mut self) {
+        let bulk = &self.machine.disk.bulk;
+        let is_single_fault = !self.plan.loses_files()
+            && !self.may_fork()
+            && self
+                .others
+                .iter()
+                .all(|it| it.disk.bulk.damage().is_empty());
+        if !is_single_fault || !self.machine.has_replica() || bulk.damage().len() >= SPOILED_MAX {
+            return;
+        }
+        let has_copy = |name: &Name| {
+            let mut replicas = self.others.iter().filter(|it| it.is_replica());
+            replicas.any(|it| it.disk.bulk.files().any(|file| file == (*name, true)))
+        };
+        let sealed = bulk
+            .files()
+            .filter(|(name, sealed)| *sealed && !bulk.is_damaged(*name));
+        let of_history = |name: &Name| matches!(name, Name::Page(id) if is_history(*id));
+        let names = Vec::from_iter(
+            sealed
+                .map(|(name, _)| name)
+                .filter(of_history)
+                .filter(has_copy),
+        );
+        if !names.is_empty() {
+            let name = self.random.pick(&names);
+            self.machine.disk.bulk.spoil(name);
+            self.counters.hit("lost.history_spoiled");
+            self.trace.line(
+                self.now,
+                format_args!("disk"),
+                format_args!("spoils {name:?}"),
+            );
+        }
+    }
+
     /// Checks what the current broker logs about a history. Readers may miss what it reports as damaged.
     pub(super) fn history_event(&mut self, event: &HistoryEvent) -> Result<(), Violation> {
         let (counter, page) = match event {
@@ -150,8 +195,10 @@ impl World {
             format_args!("node"),
             format_args!("says {event:?}"),
         );
-        if page.is_some_and(|it| !self.machine.has_lost(it, self.plan.loses_files())) {
-            let what = format!("it finds damage in a sound history: {event:?}");
+        let is_lost = |page| self.machine.has_lost(page, self.plan.loses_files());
+        if page.is_some_and(|it| !is_lost(it) || self.machine.has_replica()) {
+            let what =
+                format!("it gives up a file that is sound here or on its replica: {event:?}");
             return Err(Violation::new("damage", what));
         }
         if let HistoryEvent::Damaged {
@@ -215,7 +262,11 @@ impl World {
             let keepers = world.machines().filter(|it| it.open || it.is_replica());
             let running = keepers.filter_map(|it| Some((it, it.process.as_ref()?)));
             let check = |(machine, process): (&Machine, _)| {
-                let may_be_lost = |page| is_alone && machine.has_lost(page, loses);
+                // The readers have made the active broker repair its files. A replica does so at its next scrub.
+                let may_be_lost = |page| match is_alone {
+                    true => machine.has_lost(page, loses),
+                    false => machine.is_replica() && machine.has_lost(page, false),
+                };
                 check::history_files::at_rest(process, &machine.disk, may_be_lost)
             };
             running.map(check).sum()

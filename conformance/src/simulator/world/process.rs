@@ -49,7 +49,9 @@ impl World {
         let pair = self.layout.settings(self.machine.number);
         let events_first = self.random.chance(50);
         let mut settings = settings::node(self.known_limits().as_ref());
-        if let Some(histories) = &self.histories {
+        let suspends =
+            self.machine.disk.planted == Some(Planted::SuspendsHistory) && incarnation == 3;
+        if let Some(histories) = self.histories.as_ref().filter(|_| !suspends) {
             let is_planted = self.machine.disk.planted == Some(Planted::KeepsHistoryTooLong);
             histories
                 .settings

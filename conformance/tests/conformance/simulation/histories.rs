@@ -6,7 +6,7 @@ use hind_conformance::simulator::planted::Planted;
 
 use super::{PLANTED_BUDGET, assert_found, assert_met, listed, pass_kinds, violation};
 
-const EXERCISED: [&str; 17] = [
+const EXERCISED: [&str; 19] = [
     "check.history_files",
     "check.history_promises",
     "history.damaged",
@@ -15,7 +15,9 @@ const EXERCISED: [&str; 17] = [
     "history.deleted_by_total",
     "history.deleted_for_disk",
     "history.reader_overtaken",
+    "lost.history_spoiled",
     "pair.takes_over",
+    "repair.file",
     "stream.from_first",
     "stream.from_last",
     "stream.from_next",
@@ -37,7 +39,7 @@ fn histories_keep_each_committed_message_once_and_streams_have_no_gap_for_all_se
 fn planted_bugs_in_histories_are_found() {
     for (planted, verdict) in [
         (Planted::ForgetsStoredOffsets, "again, or before"),
-        (Planted::ShiftsHistoryOffsets, "that of"),
+        (Planted::SuspendsHistory, "lacks"),
         (Planted::KeepsHistoryTooLong, "exceeds"),
     ] {
         assert_found(planted, SEEDS..SEEDS + PLANTED_BUDGET, |seed| {

@@ -61,6 +61,12 @@ impl Bulk {
         !names.is_empty()
     }
 
+    /// Flips a bit of a sealed file, or cuts it short.
+    pub fn spoil(&mut self, name: Name) {
+        let fault = self.random.pick(&[Fault::PageFlipped, Fault::PageCut]);
+        self.damage_file(name, 0, u32::MAX, fault);
+    }
+
     /// Overwrites a part of a file and syncs it.
     pub(super) fn patch(&mut self, name: Name, offset: u64, bytes: Bytes) {
         let entry = self.files.entry(name).or_insert_with(|| Entry {
