@@ -521,6 +521,51 @@ def write_stamps(program: Path, folder: Path) -> None:
         broker.save(folder / "stamps")
 
 
+def write_history(program: Path, folder: Path) -> None:
+    """A killed broker with sealed and open pages of histories, a large body, a trimmed history, and a stored and a removed offset."""
+    def expect(stream: str, bodies: list[Any], first: int) -> None:
+        messages = [{"x-stream-offset": str(offset), "body": body} for offset, body in enumerate(bodies)]
+        writer.steps.append({"stomp": stream, "expect": messages[first:]})
+
+    def take(stream: str, count: int) -> list[dict[str, str]]:
+        with Stomp(broker.port()) as reader:
+            reader.subscribe(stream)
+            taken = [reader.message()[0] for _ in range(count)]
+            for headers in taken:
+                reader.command("ACK", {"id": headers["ack"]})
+            reader.command("UNSUBSCRIBE", {"id": stream})
+        return taken
+
+    broker = Instance(program, free_offset())
+    xml = broker.configure("") if broker.configure else ""
+    broker.configure = lambda _: xml.replace("<address-settings>", "<address-settings>" + (GOLDEN / "history.xml").read_text())
+    with broker:
+        writer = Writer(broker)
+        kept, trimmed = ([f"{name} {number:02} " + "." * 40 for number in range(count)] for name, count in [("kept", 24), ("trimmed", 40)])
+        # A message without a queue is in its entry; the others are in the record that follows it.
+        for body in kept[:-1]:
+            writer.stomp.put("history.kept", body)
+        writer.stomp.put("history.kept", kept[-1], {"destination-type": "MULTICAST"})
+        for body in trimmed:
+            writer.stomp.put("history.trimmed", body, {"destination-type": "MULTICAST"})
+        for body in ["large " * 500, "small"]:
+            writer.stomp.put("history.large", body, {"destination-type": "MULTICAST"})
+        for consumer in ["billing", "removed"]:
+            take(f"history.kept;x-stream-offset=first;x-stream-consumer={consumer}", 5)
+        assert writer.manage("broker", "removeStoredOffset", "history.kept", "removed")
+        # Only the broker knows where its pages begin.
+        oldest = int(take("history.trimmed;x-stream-offset=first", 1)[0]["x-stream-offset"])
+        assert oldest > 0
+        broker.kill9()
+        broker.save(folder / "history")
+    writer.steps.append({"send": {"destination": "history.kept"}, "body": "new"})
+    for options, first in [("first", 0), ("17", 17), ("first;x-stream-consumer=billing", 5), ("first;x-stream-consumer=removed", 0)]:
+        expect(f"history.kept;x-stream-offset={options}", [*kept, "new"], first)
+    expect("history.trimmed;x-stream-offset=first", trimmed, oldest)
+    expect("history.large;x-stream-offset=first", [{"$repeat": ["large ", 500]}, "small"], 0)
+    writer.save(folder / "history.json")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--hind", required=True, type=Path, help="the program that writes the data")
@@ -537,6 +582,7 @@ def main() -> None:
     if options.level > 2:
         writers["mirror"] = lambda: write_mirror(options.hind, folder)
         writers["stamps"] = lambda: write_stamps(options.hind, folder)
+        writers["history"] = lambda: write_history(options.hind, folder)
     missing = [write for name, write in writers.items() if not (folder / name).exists()]
     if not missing:
         parser.error(f"{folder} has all its data. Golden data is never rewritten; name another folder with --into.")

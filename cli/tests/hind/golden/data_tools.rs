@@ -30,7 +30,7 @@ fn empty() -> Place {
     place
 }
 
-fn data(place: &Place, words: &[&str]) -> Done {
+pub(super) fn data(place: &Place, words: &[&str]) -> Done {
     let done = place.artemis(&[&["data"], words].concat());
     assert_eq!(done.status, 0, "{done:?}");
     done

@@ -4,6 +4,7 @@
 mod amqp;
 mod artemis;
 mod data_tools;
+mod history;
 mod import;
 mod mqtt;
 mod pattern;

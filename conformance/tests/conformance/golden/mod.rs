@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use hind_engine::storage::Level;
 
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 3] = [36, 36, 40];
+const LAST_KINDS: [u8; 3] = [36, 36, 45];
 
 fn level(number: usize) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/level-{number}"))
@@ -61,8 +61,8 @@ fn the_manifests_state_the_level_of_their_folder() {
 fn the_journals_of_every_level_hold_every_record_kind_of_that_level() {
     for (number, last) in (1..).zip(LAST_KINDS) {
         let mut kinds = BTreeSet::new();
-        let node = (number > 1).then_some("node");
-        for broker in ["single", "primary", "backup"].into_iter().chain(node) {
+        let added = ["node", "history"].into_iter().take(number - 1);
+        for broker in ["single", "primary", "backup"].into_iter().chain(added) {
             let journal = level(number).join(broker).join("journal");
             for entry in fs::read_dir(journal).expect("a journal") {
                 let path = entry.expect("an entry").path();
