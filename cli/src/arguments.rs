@@ -5,7 +5,7 @@ use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::commands::{cluster, manage, properties, route, upgrade, why};
+use crate::commands::{cluster, manage, properties, replay, route, upgrade, why};
 use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
@@ -75,6 +75,8 @@ pub enum Command {
     Browser(Box<browser::Arguments>),
     /// Move or copy messages from one destination to another.
     Transfer(Box<transfer::Arguments>),
+    /// Send messages of an address's history again.
+    Replay(Box<replay::Arguments>),
     /// Read commands line by line, from a terminal or a script.
     Shell(shell::Arguments),
     /// Connect to a broker, which the shell's later commands then use by default.

@@ -7,7 +7,9 @@ mod client;
 mod commands;
 mod failure;
 mod instance;
+mod interruption;
 mod json;
+mod position;
 mod table;
 mod template;
 mod terminal;
@@ -52,6 +54,7 @@ fn perform(command: Command) -> Outcome {
         Command::User(command) => commands::user::user(&command),
         Command::Check(command) => commands::check::check(&command),
         Command::Route(arguments) => commands::route::route(&arguments),
+        Command::Replay(arguments) => commands::replay::replay(&arguments),
         Command::Why(arguments) => commands::why::why(&arguments),
         Command::Manage(arguments) => commands::manage::manage(&arguments),
         Command::Producer(arguments) => commands::producer::producer(&arguments),

@@ -25,6 +25,7 @@ macro_rules! managed {
             transactions: &mut $engine.transactions,
             bridges: &mut $engine.bridges,
             sites: &$engine.sites,
+            streams: &$engine.consumers.streams,
         }
     };
 }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's settings, and their changes at run time by a reload or by management.
 
+pub(crate) mod additions_json;
 pub(crate) mod address_json;
 pub(crate) mod bridge_json;
 pub(crate) mod divert_json;
 pub mod reload;
 pub mod runtime;
 pub(crate) mod security_json;
-pub(crate) mod stamps_json;
 pub(crate) mod store_and_forward;
 
 #[doc(hidden)]

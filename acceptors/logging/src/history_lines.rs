@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log lines about histories and their readers.
 
-use hind_engine::notice::history::HistoryEvent;
+use hind_engine::notice::history::{HistoryEvent, ReplayEnd, ReplayReport};
 use hind_engine::storage::file::File;
 
 use super::catalogue::histories;
@@ -42,5 +42,50 @@ pub(super) fn line(event: HistoryEvent) -> Line {
             "The histories have reached their limit of memory, so address {address} and further ones get none. Set \
              history-enabled to false for short-lived addresses."
         )),
+        HistoryEvent::Purged { address, messages } => {
+            histories::PURGED.line(format!("The history of address {address} is purged; deleted messages: {messages}."))
+        }
+        HistoryEvent::ReplayStarted(it) => histories::REPLAY_STARTED.line(format!(
+            "{} starts at offset {} for user {}.",
+            subject(&it),
+            it.offset,
+            if it.user.is_empty() { "anonymous" } else { &it.user }
+        )),
+        HistoryEvent::ReplayWaits(it, why) => histories::REPLAY_WAITS.line(format!(
+            "{} waits at offset {}, because {why}. Make room, or cancel the replay.",
+            subject(&it),
+            it.offset
+        )),
+        HistoryEvent::ReplayEnded(report, end) => end_line(&report, end),
     }
+}
+
+fn subject(replay: &ReplayReport) -> String {
+    let (id, address, target) = (replay.id, &replay.address, &replay.target);
+    format!("Replay {id} of the history of address {address} to {target}")
+}
+
+fn end_line(replay: &ReplayReport, end: ReplayEnd) -> Line {
+    let ReplayReport {
+        offset,
+        messages,
+        unrouted,
+        deleted,
+        damaged,
+        ..
+    } = *replay;
+    let subject = subject(replay);
+    let how = match end {
+        ReplayEnd::Done if unrouted + deleted + damaged == 0 => {
+            return histories::REPLAY_DONE
+                .line(format!("{subject} is done; sent messages: {messages}."));
+        }
+        ReplayEnd::Done => "is done, but some messages are missing".to_owned(),
+        ReplayEnd::Cancelled => format!("is cancelled at offset {offset}"),
+        ReplayEnd::Failed(why) => format!("has failed at offset {offset}: {why}"),
+    };
+    histories::REPLAY_INCOMPLETE.line(format!(
+        "{subject} {how}. Sent messages: {messages}, of which no queue took {unrouted}; skipped as deleted: {deleted}, as \
+         damaged: {damaged}."
+    ))
 }

@@ -174,6 +174,7 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     node.address = pairing::own_address(settings);
     node.engine.global_max_bytes = GlobalMaxSize::of(settings).bytes;
     node.engine.management.version = COMPATIBLE_WITH.into();
+    crate::time_zone::of_machine().set_in(&mut node.engine.management);
     let node = hind_ha::ClusteredSettings {
         base: node,
         cluster: settings.cluster_settings(),

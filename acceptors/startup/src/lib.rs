@@ -15,3 +15,4 @@ pub mod pairing;
 mod passive_ports;
 #[doc(hidden)]
 pub mod sites;
+mod time_zone;

@@ -8,6 +8,7 @@ use crate::client::{Delivery, Destination, Mode, text_of};
 use crate::failure::Failure;
 use crate::{json, print_line};
 use hind_core::codec::{Body, Uuid, Value, message_kind};
+use hind_model::history::stream::OFFSET;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -120,6 +121,8 @@ pub trait Shown {
     fn text(&self) -> Option<String>;
     /// The length of that text, in characters as Java counts them.
     fn text_size(&self) -> Option<usize>;
+    /// Its offset, if it comes from a history.
+    fn offset(&self) -> Option<i64>;
     /// The message as one line of JSON.
     fn json_line(&self) -> String;
 }
@@ -137,6 +140,13 @@ impl Shown for Delivery {
         match Body::of(self.head.kind(), &self.body) {
             Body::Text(Some(text)) => Some(text.units().count()),
             _ if self.head.kind() == message_kind::TEXT => Some(0),
+            _ => None,
+        }
+    }
+
+    fn offset(&self) -> Option<i64> {
+        match self.head.properties().get(OFFSET)? {
+            Value::Long(offset) => Some(offset),
             _ => None,
         }
     }

@@ -3,10 +3,12 @@
 
 mod link;
 
+use crate::client::Destination;
 use crate::client::message_file::Export;
 use crate::client::messages::{self, Shown, join, print_elapsed};
 use crate::failure::{Failure, Outcome};
-use crate::{print_line, terminal};
+use crate::{position, print_line, terminal};
+use hind_model::history::stream::{Start, StreamOptions};
 use link::{AmqpLink, CoreLink, Link};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,6 +38,12 @@ pub struct Arguments {
     /// Only messages that this selector matches.
     #[arg(long)]
     filter: Option<String>,
+    /// Read the address's history from here, and remove nothing: first, last, next, an offset, an age such as 10m, or a time such as 2026-12-30T08:00:00.
+    #[arg(long, value_name = "POSITION", value_parser = position::start, conflicts_with_all = ["durable", "subscription_name"])]
+    from: Option<Start>,
+    /// Read the history under this name, and resume after its last message. --from applies only the first time.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true, conflicts_with_all = ["durable", "subscription_name"])]
+    stream_consumer: Option<String>,
     /// Write the messages to this file, as XML that `producer --data` reads.
     #[arg(long, value_name = "file")]
     data: Option<PathBuf>,
@@ -44,11 +52,36 @@ pub struct Arguments {
     json: bool,
 }
 
+impl Arguments {
+    fn is_stream(&self) -> bool {
+        self.from.is_some() || self.stream_consumer.is_some()
+    }
+
+    /// What is consumed. The broker takes the name of a stream for a queue.
+    fn source(&self) -> Destination {
+        let destination = self.messages.destination();
+        let options = StreamOptions {
+            start: self.from.unwrap_or_default(),
+            consumer: self.stream_consumer.clone(),
+            ..StreamOptions::default()
+        };
+        match self.is_stream() {
+            true => Destination::queue(&options.name(&destination.name)),
+            false => destination,
+        }
+    }
+}
+
 pub fn consumer(arguments: &Arguments) -> Outcome {
     let messages = &arguments.messages;
     if arguments.subscription_name.is_some() && messages.threads != 1 {
         return Err(Failure::new(
             "--subscriptionName needs --threads 1, because a durable subscription has one consumer at a time",
+        ));
+    }
+    if arguments.stream_consumer.is_some() && messages.threads != 1 {
+        return Err(Failure::new(
+            "--stream-consumer needs --threads 1, because a name has one consumer at a time",
         ));
     }
     let mut broker = messages.broker(arguments.data.is_some(), arguments.json)?;
@@ -174,8 +207,13 @@ impl Worker {
         Ok(())
     }
 
-    const fn shows(&self) -> bool {
-        self.arguments.json || self.arguments.messages.connect.verbose
+    fn shows(&self) -> bool {
+        self.arguments.json || self.lists_offsets() || self.arguments.messages.connect.verbose
+    }
+
+    /// Whether each message gets a line with its offset. An export stays quiet.
+    fn lists_offsets(&self) -> bool {
+        self.arguments.is_stream() && self.data.is_none()
     }
 
     /// Fails if standard output is closed, so that this and all later messages stay on the queue.
@@ -188,6 +226,13 @@ impl Worker {
     fn try_to_show(&self, delivery: &dyn Shown) -> bool {
         if self.arguments.json {
             return terminal::try_line(format_args!("{}", delivery.json_line()));
+        }
+        if let Some(offset) = self.lists_offsets().then(|| delivery.offset()).flatten() {
+            let text = delivery.text();
+            let text = text
+                .as_deref()
+                .unwrap_or("(no text; --json shows its body)");
+            return terminal::try_line(format_args!("Offset {offset}: {text}"));
         }
         if !self.arguments.messages.connect.verbose {
             let received = self.received + 1;

@@ -21,6 +21,7 @@ pub(crate) mod producer;
 pub(crate) mod properties;
 pub(crate) mod pwd;
 pub(crate) mod queue;
+pub(crate) mod replay;
 pub(crate) mod route;
 pub(crate) mod run;
 pub(crate) mod shell;

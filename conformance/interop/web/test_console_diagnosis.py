@@ -54,11 +54,15 @@ def broker(share_broker, target):
                       bridges="".join(map(bridge, BRIDGES)), diverts=DIVERTS),
         address_setting("orders.#", max_delivery_attempts=3, redelivery_delay=5000),
         address_setting("orders.eu", max_delivery_attempts=7),
+        address_setting("kept.#", history_enabled="true"),
+        address_setting("tight", max_size_messages=3, address_full_policy="BLOCK"),
     )
     broker = share_broker(WithViewer, create_flags=["--no-autotune", "--name", "console"], configure=configure)
     with Client(broker.port("stomp")) as producer:
         for queue in ["refused", "fine00", "Forgotten"] * 20:
             producer.send(queue, "x", persistent="true")
+        for number in range(60):
+            producer.send("kept.orders", f"{number} {MARKUP}", persistent="true", kind=MARKUP if number % 10 == 0 else "plain")
         # More than the credit that the bridge has when the target blocks.
         for _ in range(100):
             producer.send("blocked", "x" * 90_000)
@@ -262,7 +266,58 @@ def test_a_generated_form_reads_at_once_and_changes_after_a_confirmation(page, b
     expect(row(page, "Name")).to_contain_text("mqtt")
 
 
+def test_a_history_is_searched_replayed_and_purged(page, broker):
+    def table(heading):
+        return page.locator(".table", has=page.get_by_role("columnheader", name=heading, exact=True)).locator("tbody tr")
+
+    with Client(broker.port("stomp")) as client:
+        client.subscribe("kept.orders;x-stream-offset=55;x-stream-consumer=<b>")
+    go(page, "address", name="kept.orders")
+    follow(page, "History")
+    expect(table("Offset")).to_have_count(50)
+    follow(page, "Next")
+    follow(table("Offset"), "50")
+    expect(page.locator("pre")).to_have_text(f"50 {MARKUP}")
+    expect(page.locator("dt:text-is('kind') + dd")).to_have_text(MARKUP)
+    page.locator(".parent").click()
+    expect(table("Consumer").locator("td")).to_have_text(["<b>", "55", "5", "Remove"])
+
+    page.get_by_label("From:").fill(MARKUP)
+    press(page, "Search")
+    expect(page.locator("#page > .notice.bad")).to_contain_text(f"{MARKUP} is not an offset")
+    page.get_by_label("From:").fill("1h")
+    page.get_by_label("To:").fill("45")
+    page.get_by_label("Selector").fill("kind <> 'plain'")
+    press(page, "Search")
+    expect(table("Offset").locator("td:first-child")).to_have_text(["0", "10", "20", "30", "40"])
+    press(page, "Dry run")
+    expect(table("Progress").locator("td")).to_contain_text(["dry run", "done", "100 %", "5"])
+    page.get_by_label("Address to replay to").fill("tight")
+    press(page, "Replay the results")
+    expect(page.get_by_role("dialog")).to_contain_text("from 1h up to 45 that match kind <> 'plain' are sent to tight")
+    confirm(page, "Replay the history of kept.orders?")
+    expect(table("Progress").first).to_contain_text("address tight is full")
+    press(page, "Cancel")
+    expect(table("Progress").first.locator("td")).to_contain_text(["tight", "cancelled", "3"])
+    expect(table("Offset")).to_have_count(5)
+    assert execute(broker, "countMessages()", queue="tight") == 3
+
+    with Client(broker.port("stomp")) as client:
+        client.send("kept.gone", "x", persistent="true")
+        client.subscribe("kept.gone;x-stream-consumer=late")
+    execute(broker, "deleteAddress(java.lang.String,boolean)", "kept.gone", True)
+    follow(page, "Histories")
+    follow(page, "kept.gone")
+    press(page, "Purge history")
+    confirm(page, "Purge the history of kept.gone?")
+    expect(page.locator(".empty")).to_have_text("No message matches.")
+    press(page, "Remove")
+    confirm(page, "Remove the offset of late?")
+    expect(outcome(page)).to_have_text("Removed the offset of late.")
+
+
 PAGES = [
+    "histories", "history?name=kept.orders", "history/message?name=kept.orders&offset=0",
     "", "attention", "queues", "queue?name=blocked", "messages?name=Forgotten", "queue/send?name=audit", "addresses", "address?name=orders.eu",
     "address/settings?name=orders.eu", "dead-letters", "route?address=orders.eu", "connections", "consumers", "producers", "mqtt", "bridges",
     "diverts", "settings", "users", "user/new", "permissions", "log", "operations?kind=bridge", "operation?operation=addUser", "nowhere",

@@ -57,14 +57,15 @@ INCOMPARABLE = {
 }
 # Members of results that are compared by type only, for the same reasons.
 VARYING = {"id", "messageID", "timestamp", "persistentSize"}
-UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "replay", "freezeReplication"}
+UNSUPPORTED = {"createConnectorService", "destroyConnectorService", "freezeReplication"}
 # Later versions of Artemis have these, by name and number of parameters.
 LATER_SIGNATURES = {("addSecuritySettings", 2), ("retryMessages", 1)}
 LATER_ATTRIBUTES = {"BlockedViaManagement"}
 ADDED = {"explainQueue", "explainBroker", "explainRoute", "listQueueStates", "listAddressSettings", "listSecuritySettings",
          "listLockCoordinatorsAsJSON", "startLockCoordinator", "stopLockCoordinator", "listMqttSessions",
          "deleteMqttSession", "browseMessage", "browseMessageBody", "browseMessages", "countMessagesByOrigin", "listClusterNodes", "forgetNode",
-         "listBrokerConnectionLinks"}
+         "listBrokerConnectionLinks", "startReplay", "listReplays", "cancelReplay", "listHistories", "getHistoryInfo", "browseHistory",
+         "purgeHistory", "removeStoredOffset"}
 
 
 @pytest.fixture(scope="module")

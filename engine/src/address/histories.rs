@@ -88,9 +88,9 @@ impl History {
         later.map_or(self.bounds.next, |(first, _)| *first)
     }
 
-    /// Whether an offset is stored for any consumer.
-    pub(crate) fn has_consumers(&self) -> bool {
-        !self.consumers.is_empty()
+    /// The number of consumers for which an offset is stored.
+    pub(crate) fn consumer_count(&self) -> usize {
+        self.consumers.len()
     }
 }
 
@@ -115,6 +115,11 @@ impl Histories {
     /// Whether there is no history.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
+    }
+
+    /// The number of histories.
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
     }
 
     /// The history with this id.

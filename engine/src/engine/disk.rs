@@ -85,6 +85,7 @@ impl Engine {
         self.management
             .scan_chunk(&mut router!(self), &self.flow, chunk, bytes, turn);
         (self.consumers.streams).page_read((page, offset), Ok((bytes, cut_short)));
+        (self.management.history_jobs).page_read((page, offset), Ok((bytes, cut_short)));
         let part = ((page, offset), Some(bytes));
         self.mirrors.page_read(&mut self.cx, part, turn);
         for (id, purpose) in read.readers {
@@ -109,6 +110,7 @@ impl Engine {
         self.management
             .skip_unreadable_chunk(&cx.state, page, offset);
         (self.consumers.streams).page_read((page, offset), Err(why));
+        (self.management.history_jobs).page_read((page, offset), Err(why));
         self.mirrors.page_read(cx, ((page, offset), None), turn);
         for (id, purpose) in read.readers {
             skip_unreadable(cx, id, purpose, (page, offset), why, turn);

@@ -234,6 +234,23 @@ const JOBS: &[Job] = &[
             )
         },
     },
+    // Replays, searches and purges of histories.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| engine.management.history_jobs.is_in_use()),
+        deadline: |engine, now| {
+            let jobs = Some(&engine.management.history_jobs).filter(|it| it.is_in_use())?;
+            jobs.deadline(&engine.cx, now.monotonic)
+        },
+        run: |engine, turn| {
+            let jobs = &mut engine.management.history_jobs;
+            jobs.run(
+                &mut router!(engine),
+                &engine.flow,
+                &mut engine.depager,
+                turn,
+            )
+        },
+    },
     // Messages of retroactive addresses for new queues.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.routing.has_retroactive_copies()),

@@ -37,6 +37,8 @@ pub(crate) struct Cursor {
     /// The minimum length of the next read, so that it contains a whole message.
     at_least: u64,
     read: Option<Read>,
+    /// How many messages it has skipped as unreadable, and the offset after the last of them.
+    damaged: (u64, u64),
 }
 
 /// A read of a page's file.
@@ -104,6 +106,7 @@ impl Cursor {
             resume: None,
             at_least: 0,
             read: None,
+            damaged: (0, 0),
         }
     }
 
@@ -114,6 +117,16 @@ impl Cursor {
     /// The offset of the next message to examine.
     pub fn offset(&self) -> u64 {
         self.next
+    }
+
+    /// Goes on at another offset.
+    pub fn seek(&mut self, offset: u64) {
+        (self.next, self.resume, self.at_least, self.read) = (offset, None, 0, None);
+    }
+
+    /// The number of messages that it has skipped as unreadable.
+    pub fn damaged(&self) -> u64 {
+        self.damaged.0
     }
 
     /// Whether a read is in progress.
@@ -330,6 +343,11 @@ impl Cursor {
             return;
         }
         let offsets = std::mem::replace(&mut self.next, to)..to;
+        let (count, counted) = self.damaged;
+        self.damaged = (
+            count + to.saturating_sub(counted.max(offsets.start)),
+            to.max(counted),
+        );
         let part = state.pages.get_mut(page).and_then(|it| it.history.as_mut());
         let is_new = part.is_none_or(|part| {
             let index = u32::try_from(offsets.start - part.first);
@@ -362,4 +380,19 @@ pub(crate) fn offset_before(state: &State, history: &History, time: u64) -> u64 
     part.map_or(low, |part| {
         part.first + u64::from(part.point(|it| it.time < time).index)
     })
+}
+
+/// An offset shortly after the last message of `time` or earlier.
+pub(crate) fn offset_after(state: &State, history: &History, time: u64) -> u64 {
+    let before = offset_before(state, history, time.saturating_add(1));
+    let page = history
+        .page_at(before)
+        .and_then(|id| state.pages.of_history(id));
+    let point = page.and_then(|(_, part)| {
+        let point = part
+            .index
+            .get(part.index.partition_point(|it| it.time <= time))?;
+        Some(part.first + u64::from(point.index))
+    });
+    point.unwrap_or_else(|| history.next_page_start(before))
 }

@@ -175,7 +175,7 @@ impl Retention {
         history.due = due;
         self.due.extend(due.map(|at| (at, id)));
         let is_unused = history.pages().next().is_none()
-            && !history.has_consumers()
+            && history.consumer_count() == 0
             && streams.count_of(id) == 0;
         if is_crowded && is_unused && cx.state.addresses.id(&history.bounds().address).is_none() {
             let removed = Record::History(HistoryRecord::Removed(id));

@@ -149,7 +149,9 @@ fn each_declared_signature_selects_its_own_handler() {
 #[test]
 fn a_refused_operation_fails_with_its_reason() {
     assert_eq!(
-        no_operation("replay", 3).0.as_deref(),
-        Some("AMQ229069: no operation replay/3: journal retention is not supported")
+        no_operation("freezeReplication", 0).0.as_deref(),
+        Some(
+            "AMQ229069: no operation freezeReplication/0: to fail over, stop the active broker or call forceFailover"
+        )
     );
 }

@@ -7,16 +7,27 @@ use hind_model::message::properties::INGRESS_TIMESTAMP;
 
 use super::operation::{Attribute, Look};
 use super::{bridge, broker_connection, cluster_connection};
+use crate::address::histories::History;
 use crate::address::registry::Address;
 use crate::bridge::Bridge;
 use crate::incident::{DeadReason, Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
 
-pub(super) const BROKER: &[Attribute<()>] = &[get("getSiteStates", broker_connection::states)];
+pub(super) const BROKER: &[Attribute<()>] = &[
+    get("getSiteStates", broker_connection::states),
+    get("getAllHistoryBytes", |of| {
+        let histories = &of.cx.state.histories;
+        (!histories.is_empty()).then(|| histories.bytes()).into()
+    }),
+];
 
 pub(super) const ADDRESS: &[Attribute<Address>] = &[
     get("isMetricsEnabled", |of| {
         of.at.settings.enable_metrics.into()
+    }),
+    get("getHistoryBytes", |of| {
+        let history = of.cx.state.histories.named(&of.at.record.name);
+        history.map(History::bytes).into()
     }),
     get("getDroppedWhenFull", |of| if_any(of.at.dropped)),
     get("getDroppedExpired", |of| if_any(of.at.dropped_expired)),

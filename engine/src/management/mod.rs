@@ -26,6 +26,7 @@ mod divert;
 mod explain;
 pub mod facts;
 mod handler;
+mod history;
 pub mod host;
 mod html;
 mod message;
@@ -63,6 +64,7 @@ use crate::context::callers::Concluded;
 use crate::failure::Failure;
 use crate::flow_control::FlowControl;
 use crate::gate::Gate;
+use crate::history::streams::Streams;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
@@ -129,6 +131,7 @@ pub(crate) struct Management {
     /// Bulk operations that wait for a page read, by page and offset.
     awaiting_read: OrderedMap<(PageId, u64), Vec<Pending>>,
     body_reads: bulk_operation::BodyReads,
+    pub history_jobs: history::HistoryJobs,
 }
 
 impl Management {
@@ -162,6 +165,7 @@ pub(crate) struct Managed<'a> {
     pub transactions: &'a mut Transactions,
     pub bridges: &'a mut Bridges,
     pub sites: &'a Sites,
+    pub streams: &'a Streams,
 }
 
 /// A request that has run and has not been answered yet.
@@ -175,6 +179,7 @@ pub(crate) struct Executed {
     outcome: Outcome,
     deferred: Option<BulkOperation>,
     later: Option<Content>,
+    history_task: Option<history::Task>,
 }
 
 /// What an operation wants closed. Only the engine can do that, since it involves several subsystems.
@@ -255,9 +260,9 @@ impl Management {
         self.stopped_acceptors.retain(is_unchanged);
     }
 
-    /// How many page reads are under way for bulk operations.
+    /// How many page reads are under way for bulk operations and for the jobs on histories.
     pub(crate) fn bulk_reads(&self) -> usize {
-        self.awaiting_read.len()
+        self.awaiting_read.len() + self.history_jobs.reads()
     }
 
     /// Authorises a request and runs it. `None`: an MQTT client has sent this packet before.
@@ -295,6 +300,7 @@ impl Management {
                     outcome,
                     deferred,
                     later: None,
+                    history_task: None,
                     closes,
                 }));
             }
@@ -325,10 +331,12 @@ impl Management {
             transactions: managed.transactions,
             bridges: managed.bridges,
             sites: managed.sites,
+            streams: managed.streams,
             turn,
             from,
             session,
             deferred: None,
+            history_task: None,
             later: None,
             closes: Vec::new(),
             is_truncated: false,
@@ -353,6 +361,7 @@ impl Management {
             outcome,
             deferred,
             later,
+            history_task,
             ..
         } = executed;
         let is_change = request.as_ref().is_some_and(query::may_change);
@@ -379,6 +388,15 @@ impl Management {
             });
             return Ok(());
         }
+        if let Some(task) = history_task {
+            let waiter = history::Waiter {
+                from,
+                session,
+                reply,
+            };
+            self.history_jobs.add(task, Some(waiter));
+            return Ok(());
+        }
         if later.is_none() && router.cx.jobs_of(from) == 0 {
             return send_reply(router, from, session, reply, outcome, turn);
         }
@@ -402,6 +420,7 @@ impl operation::Call<'_, '_> {
             outcome,
             deferred: self.deferred,
             later: self.later,
+            history_task: self.history_task,
             closes: self.closes,
         }
     }

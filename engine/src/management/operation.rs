@@ -14,6 +14,7 @@ use crate::address::registry::Address;
 use crate::bridge::Bridges;
 use crate::context::Context;
 use crate::flow_control::FlowControl;
+use crate::history::streams::Streams;
 use crate::queue::Queue;
 use crate::queue_operation::Purges;
 use crate::routing::Router;
@@ -145,6 +146,7 @@ pub struct Call<'a, 't> {
     pub(super) transactions: &'a mut Transactions,
     pub(super) bridges: &'a mut Bridges,
     pub(super) sites: &'a Sites,
+    pub(super) streams: &'a Streams,
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
@@ -152,6 +154,8 @@ pub struct Call<'a, 't> {
     pub(super) deferred: Option<BulkOperation>,
     /// A list or an explanation that continues after this turn; the reply waits for it.
     pub(super) later: Option<Content>,
+    /// A replay, search or purge of a history; the reply waits for it.
+    pub(super) history_task: Option<super::history::Task>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
     /// Consumers and sessions that the engine is to close before the reply.

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Stores and removes the settings, connectors and bridges that operators create at run time.
 
-use hind_model::address::stamps::Stamps;
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
 use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
-use crate::settings::stamps_json;
+use crate::settings::additions_json::Additions;
 use crate::storage::Level;
 use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
 use crate::turn::Turn;
@@ -28,27 +27,27 @@ pub(super) fn store_setting(
     text: String,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let value = (text, Stamps::default());
-    store_with_stamps(router, deployment, from, setting, value, turn)
+    let value = (text, Additions::default());
+    store_with_additions(router, deployment, from, setting, value, turn)
 }
 
-/// [`store_setting`] with the stamps of address settings. They are a record of their own, so that an older release never
+/// [`store_setting`] with the address settings that Artemis lacks. They are a record of their own, so that an older release never
 /// meets address settings that it cannot parse.
 ///
 /// # Errors
-/// Also if there are stamps and the store must stay readable for an older release.
-pub(super) fn store_with_stamps(
+/// Also if there are any and the store must stay readable for an older release.
+pub(super) fn store_with_additions(
     router: &mut Router<'_>,
     deployment: &mut Deployment,
     from: ConnectionId,
     (kind, name): (SettingKind, &str),
-    (text, stamps): (String, Stamps),
+    (text, additions): (String, Additions),
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let has_stamps = stamps != Stamps::default();
-    if has_stamps && !turn.storage.allows(Level::THIRD) {
+    let has_additions = additions != Additions::default();
+    if has_additions && !turn.storage.allows(Level::THIRD) {
         return Err(Refusal::LimitReached(
-            "format level: storing stamps needs a backup of this release that is in sync; set them in broker.xml instead",
+            "format level: storing stamps or history settings needs a backup of this release that is in sync; set them in broker.xml instead",
         ));
     }
     let known = router
@@ -64,15 +63,15 @@ pub(super) fn store_with_stamps(
         text: text.into(),
     };
     let mut unit = vec![Record::Setting(record)];
-    unit.extend(match has_stamps {
+    unit.extend(match has_additions {
         true => Some(Record::ClusterEntry(ClusterEntry {
             id: SettingId(router.cx.new_id(turn)),
             table: Table::Stamps,
             key: name.into(),
             time: 0,
-            value: stamps_json::stored(stamps).into(),
+            value: additions.stored().into(),
         })),
-        false => stamps_removal(router.cx, (kind, name)),
+        false => additions_removal(router.cx, (kind, name)),
     });
     router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
@@ -91,14 +90,14 @@ pub(super) fn remove_setting(
         return false;
     };
     let mut unit = vec![Record::SettingRemoved(record.id)];
-    unit.extend(stamps_removal(router.cx, (kind, name)));
+    unit.extend(additions_removal(router.cx, (kind, name)));
     router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, deployment, from, kind, turn);
     true
 }
 
-/// The record that removes the stamps of a setting, if it has any.
-fn stamps_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<Record> {
+/// The record that removes the additions of a setting, if it has any.
+fn additions_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<Record> {
     let removal = cx.entry_removal(Table::Stamps, name);
     removal.filter(|_| kind == SettingKind::Address)
 }

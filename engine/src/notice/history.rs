@@ -30,4 +30,37 @@ pub enum HistoryEvent {
     Suspended,
     /// An address gets no history, or a consumer no stored offset, because there are too many.
     TooMany(Arc<str>),
+    /// An operator has purged the history of an address.
+    Purged { address: Arc<str>, messages: u64 },
+    /// A replay begins.
+    ReplayStarted(ReplayReport),
+    /// A replay has to wait for the first time, for this reason.
+    ReplayWaits(ReplayReport, String),
+    /// A replay has ended, and its messages are durable.
+    ReplayEnded(ReplayReport, ReplayEnd),
+}
+
+/// A replay and its progress.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ReplayReport {
+    pub id: u64,
+    pub address: Arc<str>,
+    pub target: Arc<str>,
+    pub user: Arc<str>,
+    /// The offset that it examines next.
+    pub offset: u64,
+    /// The messages that it has sent, and how many of them reached no queue.
+    pub messages: u64,
+    pub unrouted: u64,
+    /// The messages that it has skipped.
+    pub deleted: u64,
+    pub damaged: u64,
+}
+
+/// How a replay ends.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ReplayEnd {
+    Done,
+    Cancelled,
+    Failed(String),
 }

@@ -150,6 +150,11 @@ impl PageStore {
         !has_pages && !has_changes && self.blocked.is_empty() && self.full.is_empty()
     }
 
+    /// Whether so many page writes are under way that producers must wait.
+    pub(crate) fn is_backlogged(&self, cx: &Context) -> bool {
+        self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX)
+    }
+
     /// Blocks a producer if its address is paging or keeps a history, and the backlog of page writes is too large.
     pub(crate) fn wait_for_pages(
         &mut self,
@@ -158,7 +163,7 @@ impl PageStore {
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
-        let is_backlogged = self.write_backlog > cx.share_of_memory(16, WRITE_BACKLOG_MAX);
+        let is_backlogged = self.is_backlogged(cx);
         let address = cx.state.addresses.get(id);
         if let Some(address) = address.filter(|it| {
             is_backlogged && (it.paging.active || matches!(it.history, HistoryLink::On(_)))

@@ -314,7 +314,7 @@ impl Diverts {
         self.remove(name)
     }
 
-    fn applicable(&self, address: &str, message: &Message) -> Vec<Arc<Divert>> {
+    pub(super) fn applicable(&self, address: &str, message: &Message) -> Vec<Arc<Divert>> {
         if self.copies >= COPIES_MAX {
             return Vec::new();
         }

@@ -22,6 +22,7 @@ mod on_behalf;
 pub(crate) mod plugin_events;
 mod presence;
 pub(crate) mod queue_json;
+pub(crate) mod replay;
 mod resource;
 pub(crate) mod retain;
 pub(crate) mod retroactive;

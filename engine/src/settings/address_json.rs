@@ -9,10 +9,9 @@ use hind_model::address::settings::{
     AddressFullPolicy, AddressSettings, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy,
     Factor, PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };
-use hind_model::address::stamps::Stamps;
 use hind_model::json::Json;
 
-use super::stamps_json;
+use super::additions_json::Additions;
 use crate::failure::Failure;
 
 /// The one duration that is written in seconds.
@@ -296,11 +295,13 @@ settings! {
 /// # Errors
 /// The text is not a JSON object, a member is unknown or invalid, or the page size exceeds the address's maximum size.
 pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
-    parse_with_stamps(text).map(|(settings, _)| settings)
+    parse_with_additions(text).map(|(settings, _)| settings)
 }
 
-/// Like [`parse`], and also returns the stamps.
-pub(crate) fn parse_with_stamps(text: &str) -> Result<(AddressSettingsOverrides, Stamps), Failure> {
+/// Like [`parse`], and also returns the settings that Artemis lacks.
+pub(crate) fn parse_with_additions(
+    text: &str,
+) -> Result<(AddressSettingsOverrides, Additions), Failure> {
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
         Ok(_) => {
@@ -314,8 +315,8 @@ pub(crate) fn parse_with_stamps(text: &str) -> Result<(AddressSettingsOverrides,
         }
     };
     let others = members.iter().map(|(name, value)| (name.as_str(), value));
-    let settings = read(others.filter(|(name, _)| stamps_json::named(name).is_none()))?;
-    Ok((settings, stamps_json::read(&members)?))
+    let settings = read(others.filter(|(name, _)| !Additions::has_member(name)))?;
+    Ok((settings, Additions::read(&members)?))
 }
 
 /// Reads settings from named values; `null` leaves a setting unset.

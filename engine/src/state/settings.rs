@@ -13,9 +13,10 @@ use hind_model::site::mirror::is_mirror_queue;
 use super::State;
 use super::cluster_entries::ClusterEntries;
 use crate::address::histories::HistoryLink;
+use crate::settings::additions_json::Additions;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
-use crate::settings::{ClusteredSettings, Settings, address_json, security_json, stamps_json};
+use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
 use crate::storage::Liveness;
 use crate::storage::record::{ClusterEntry, Key, SettingKind, SettingRecord, Table, level_2};
 
@@ -78,8 +79,8 @@ impl State {
         live.dead(Key::Setting(id));
     }
 
-    /// Applies the address settings again whose stamps an entry has added or removed. Compaction may move the two records
-    /// past each other.
+    /// Applies the address settings again whose stamps or history settings an entry has added or removed. Compaction may
+    /// move the two records past each other.
     pub(super) fn apply_stamps(&mut self, entry: &ClusterEntry) {
         if entry.table == Table::Stamps
             && let Some(setting) = self.made.named(SettingKind::Address, &entry.key)
@@ -183,15 +184,15 @@ fn override_setting(
     match kind {
         SettingKind::Address => {
             let runtime = text.and_then(|text| address_json::parse(text).ok());
-            let stamps = match runtime {
+            let additions = match runtime {
                 Some(_) => {
                     let entry = entries.of(Table::Stamps).get(pattern);
-                    let stored = entry.and_then(|it| stamps_json::from_stored(&it.value));
+                    let stored = entry.and_then(|it| Additions::from_stored(&it.value));
                     stored.unwrap_or_default()
                 }
-                None => configured.address_settings.stamps_of_match(pattern),
+                None => Additions::of_match(&configured.address_settings, pattern),
             };
-            settings.address_settings.put_stamps(pattern, stamps);
+            additions.put(&mut settings.address_settings, pattern);
             let effective = runtime.or_else(|| configured.address_settings.get(pattern).cloned());
             settings.address_settings.put(pattern, effective);
         }

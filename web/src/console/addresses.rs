@@ -12,7 +12,7 @@ use super::queues::QUEUES;
 use super::record::Record;
 use super::table::Cell;
 use super::widget::{Facts, Link, Tag, Tile, Tiles};
-use super::{operations, route, text};
+use super::{histories, operations, route, text};
 
 const ADDRESSES: List = List {
     path: "/addresses",
@@ -111,6 +111,7 @@ pub async fn frame(cx: &Context<'_>, address: &Resource) -> Result<(Page, Record
     };
     let tabs = [
         Some(tab("Overview", "/address")),
+        Some(tab("History", histories::PATH)),
         Some(tab("Settings", "/address/settings")),
         cx.may(address, "sendMessage")
             .then(|| tab("Send", "/address/send")),

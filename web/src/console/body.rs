@@ -29,10 +29,19 @@ pub struct Body {
 impl Body {
     /// What a result of `browseMessage` or `browseMessages` includes of the body. A damaged one appears as it is stored.
     pub fn of(message: &Record) -> Self {
+        Self::included(message, PREVIEW_MAX)
+    }
+
+    /// As [`Body::of`], but as long as a message's page shows it.
+    pub fn beginning(message: &Record) -> Self {
+        Self::included(message, SHOWN_MAX)
+    }
+
+    fn included(message: &Record, limit: usize) -> Self {
         let decode = |layout: Layout| {
             let mut content = Content::begun(message, layout);
             let bytes = content.decode().ok()?.to_vec();
-            Some(Self::cut(bytes, layout, &content, PREVIEW_MAX))
+            Some(Self::cut(bytes, layout, &content, limit))
         };
         let layout = Layout::of(message);
         let body = decode(layout).or_else(|| decode(layout.stored()));

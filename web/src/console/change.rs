@@ -6,6 +6,7 @@ use hind_model::json::Json;
 use hind_model::management::{Cause, Fault, Kind, Resource};
 
 use super::context::{Context, invalid, path_of};
+use super::histories::{self, replays};
 use super::page::Page;
 use super::parameters::Parameters;
 use super::table::PAGE_SIZE;
@@ -13,7 +14,9 @@ use super::text;
 use super::widget::{Button, Notice};
 
 /// The pages that a change may be told to return to.
-const RETURNS: [&str; 6] = [
+const RETURNS: [&str; 8] = [
+    "/histories",
+    histories::PATH,
     "/connection",
     "/connections",
     "/consumers",
@@ -101,6 +104,8 @@ pub async fn post(cx: &Context<'_>) -> Result<Outcome, Fault> {
                 ));
             }
         },
+        ("/history", "cancel") => Some(cancel_replay(cx)),
+        ("/history", verb) => of_history(cx, &cx.subject(Kind::Address).await?.name, verb)?,
         ("/node", "forget") => Some(forget_node(cx)),
         ("/bridge", verb) => switch(cx, (Kind::Bridge, "bridge", "/bridges"), verb),
         ("/broker-connection", verb @ ("start" | "stop")) => switch(
@@ -244,6 +249,88 @@ fn of_messages(cx: &Context<'_>, queue: Resource, verb: &str) -> Result<Option<C
         ),
         _ => change,
     }))
+}
+
+fn of_history(cx: &Context<'_>, address: &str, verb: &str) -> Result<Option<Change>, Fault> {
+    let (name, origin) = (text::name(address), cx.url_of(histories::PATH, address));
+    let change = |operation, with, done: String, origin| {
+        Change::new(
+            Resource::broker(),
+            operation,
+            with,
+            Report::Sentence(done),
+            origin,
+        )
+    };
+    Ok(Some(match verb {
+        "dry-run" => {
+            let wanted = replays::wanted(cx, address, true)?;
+            change(
+                "startReplay",
+                wanted.call,
+                "Started a dry run.".to_owned(),
+                wanted.origin,
+            )
+        }
+        "replay" => {
+            let wanted = replays::wanted(cx, address, false)?;
+            change(
+                "startReplay",
+                wanted.call,
+                "Started the replay.".to_owned(),
+                wanted.origin,
+            )
+            .asking(
+                "Replay",
+                format!("Replay the history of {name}?"),
+                &wanted.consequence,
+            )
+        }
+        "purge" => {
+            let consequence = "Its messages are deleted from the history; queues keep theirs. This cannot be undone.";
+            change(
+                "purgeHistory",
+                vec![address.into()],
+                format!("Purged the history of {name}."),
+                origin,
+            )
+            .asking(
+                "Purge",
+                format!("Purge the history of {name}?"),
+                consequence,
+            )
+        }
+        "remove-offset" => {
+            let consumer = cx.parameters.get("consumer");
+            let (with, consumer) = (vec![address.into(), consumer.into()], text::name(consumer));
+            let consequence =
+                "If the consumer returns, it starts where it asks to, not where it has stopped.";
+            change(
+                "removeStoredOffset",
+                with,
+                format!("Removed the offset of {consumer}."),
+                origin,
+            )
+            .asking(
+                "Remove",
+                format!("Remove the offset of {consumer}?"),
+                consequence,
+            )
+        }
+        _ => return Ok(None),
+    }))
+}
+
+fn cancel_replay(cx: &Context<'_>) -> Change {
+    let id = cx.parameters.get("replay").parse::<u64>().unwrap_or(0);
+    let report = Report::Sentence("Cancelled the replay.".to_owned());
+    Change::new(
+        Resource::broker(),
+        "cancelReplay",
+        vec![id.into()],
+        report,
+        origin(cx, "/histories"),
+    )
 }
 
 fn forget_node(cx: &Context<'_>) -> Change {

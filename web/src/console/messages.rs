@@ -17,6 +17,8 @@ use super::table::{Cell, Heading, PAGE_SIZE, Search, Table};
 use super::widget::{Columns, Facts, Html, Link, Notice, Tag};
 use super::{dead_letters, download, queues, text};
 
+const HIDDEN: &str = "The body is hidden: management-message-attribute-size-limit is 0.";
+
 /// The form that retries, moves or deletes messages.
 #[derive(Template, Debug)]
 #[template(path = "message_actions.html")]
@@ -165,7 +167,8 @@ fn origin(message: &Record) -> String {
     queue.unwrap_or_else(|| message.text("originalAddress"))
 }
 
-fn type_name(message: &Record) -> &'static str {
+/// The type of its body, in a word.
+pub fn type_name(message: &Record) -> &'static str {
     match message.number("type") {
         3 | 4 if message.number("amqpBodySize") > 0 => "value",
         2 => "object",
@@ -252,13 +255,26 @@ pub async fn page(cx: &Context<'_>) -> Result<Page, Fault> {
     Ok(page)
 }
 
+/// Adds a message of a history to a page. Only what the message includes of its body can be shown.
+pub fn add_stored(cx: &Context<'_>, page: &mut Page, message: &Record) {
+    let body = Body::beginning(message);
+    page.add(&match body.known() {
+        _ if message.flag("bodyHidden") => BodyView::notice(HIDDEN),
+        _ if message.flag("large") => BodyView::notice(
+            "The body is large. Read it with hind consumer --from, or replay it to a queue.",
+        ),
+        0 if !body.is_cut() => BodyView::notice("The body is empty."),
+        _ => BodyView::of(cx, &body, Layout::of(message)),
+    });
+    page.add(&Columns {
+        left: headers(message),
+        right: properties(message),
+    });
+}
+
 async fn body_view(cx: &Context<'_>, queue: &Resource, message: &Record) -> BodyView {
-    let with_notice = |notice: &str| BodyView {
-        notice: text::line(notice, 1_000),
-        ..BodyView::default()
-    };
     if message.flag("bodyHidden") {
-        return with_notice("The body is hidden: management-message-attribute-size-limit is 0.");
+        return BodyView::notice(HIDDEN);
     }
     let layout = Layout::of(message);
     let read = |layout| Body::read(cx.management, queue, message, layout);
@@ -269,19 +285,26 @@ async fn body_view(cx: &Context<'_>, queue: &Resource, message: &Record) -> Body
         .is_compressed
         .then(|| Link::new("Download compressed", stored));
     match read(layout).await {
-        Ok(body) if body.known() == 0 && !body.is_cut() => with_notice("The body is empty."),
+        Ok(body) if body.known() == 0 && !body.is_cut() => BodyView::notice("The body is empty."),
         Ok(body) => BodyView {
             downloads: [download].into_iter().chain(stored).collect(),
             ..BodyView::of(cx, &body, layout)
         },
         Err(fault) => BodyView {
             downloads: stored.into_iter().collect(),
-            ..with_notice(&fault.message)
+            ..BodyView::notice(&fault.message)
         },
     }
 }
 
 impl BodyView {
+    fn notice(notice: &str) -> Self {
+        Self {
+            notice: text::line(notice, 1_000),
+            ..Self::default()
+        }
+    }
+
     fn of(cx: &Context<'_>, body: &Body, layout: Layout) -> Self {
         let json = body.json();
         let is_typed = matches!(
@@ -343,6 +366,14 @@ fn headers(message: &Record) -> Html {
         ),
         ("Priority", name("priority")),
         ("Sent", text::time(message.number("timestamp"))),
+        (
+            "Added to the history",
+            message
+                .0
+                .get("time")
+                .map(|_| text::time(message.number("time")))
+                .unwrap_or_default(),
+        ),
         ("Expires", expires),
         ("Deliveries", name("deliveryCount")),
     ];

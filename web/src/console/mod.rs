@@ -22,6 +22,7 @@ pub mod download;
 mod field;
 mod findings;
 mod forms;
+mod histories;
 mod history;
 mod list;
 mod log;
@@ -226,6 +227,9 @@ async fn content(cx: &Context<'_>) -> Result<Page, Fault> {
         "/addresses" => addresses::list(cx).await,
         "/address" => addresses::page(cx).await,
         "/address/settings" => settings::of_address(cx).await,
+        "/histories" => histories::list(cx).await,
+        histories::PATH => histories::page(cx).await,
+        "/history/message" => histories::message(cx).await,
         "/route" => route::page(cx).await,
         "/dead-letters" => dead_letters::page(cx).await,
         "/connections" => clients::CONNECTIONS.page(cx).await,

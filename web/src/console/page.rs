@@ -19,6 +19,7 @@ const SECTIONS: [&[(&str, &str, char)]; 4] = [
         ("/queues", "Queues", 'q'),
         ("/addresses", "Addresses", 'a'),
         ("/dead-letters", "Dead letters", 'd'),
+        ("/histories", "Histories", 'h'),
         ("/route", "Route", 'r'),
     ],
     &[

@@ -140,7 +140,13 @@ fn exception(message: &str, method: &str) -> &'static str {
         Some(229_231) => artemis!("DivertDoesNotExist"),
         Some(229_245) => artemis!("Timeout"),
         Some(
-            229_036..=229_074 | 229_206..=229_208 | 229_212 | 229_223 | 229_224 | 229_226..=229_229,
+            229_036..=229_074
+            | 229_206..=229_208
+            | 229_212
+            | 229_223
+            | 229_224
+            | 229_226..=229_229
+            | 229_239,
         ) => ILLEGAL_ARGUMENT,
         None if message.starts_with("Cannot call ") || message.starts_with("No enum constant") => {
             ILLEGAL_ARGUMENT

@@ -22,4 +22,16 @@ subject! {
     TOO_MANY = HIND3206, Warn,
         meaning: "The histories and stored offsets have reached their limit of memory. Further addresses get no history.",
         action: "Set `history-enabled` to false for short-lived addresses.";
+    REPLAY_STARTED = HIND3211, Info,
+        meaning: "A user has started a replay.";
+    REPLAY_WAITS = HIND3212, Warn,
+        meaning: "A replay waits, because its target or the disk is full. It loses no message, whatever the policy is. This is logged once for each replay.",
+        action: "Consume from the target or free space, or end the replay with `cancelReplay`.";
+    REPLAY_DONE = HIND3213, Info,
+        meaning: "A replay has sent all selected messages, and they are durable.";
+    REPLAY_INCOMPLETE = HIND3214, Warn,
+        meaning: "A replay was cancelled or has failed, has skipped deleted or damaged messages, or has sent some that no queue took.",
+        action: "Remove the cause that the line names. To go on without duplicates, start a replay at the offset that it names.";
+    PURGED = HIND3215, Info,
+        meaning: "An operator has deleted the messages of a history with `purgeHistory`.";
 }

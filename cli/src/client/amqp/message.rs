@@ -5,12 +5,14 @@ use crate::client::messages::{Shown, hexadecimal, json_value};
 use crate::client::{Destination, Persistence, now_millis};
 use crate::json;
 use fe2o3_amqp::Delivery;
+use fe2o3_amqp::types::messaging::annotations::OwnedKey;
 use fe2o3_amqp::types::messaging::{
     AmqpValue, ApplicationProperties, Body, Data, Header, Message, MessageAnnotations, MessageId,
     Properties,
 };
 use fe2o3_amqp::types::primitives::{Binary, SimpleValue, Timestamp, Value};
 use hind_core::codec::{self, Uuid, message_kind};
+use hind_model::history::stream::OFFSET;
 use hind_model::value::amqp::Value as Decoded;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Value as Json, json};
@@ -184,6 +186,14 @@ impl Shown for Received {
         self.text().map(|text| text.encode_utf16().count())
     }
 
+    fn offset(&self) -> Option<i64> {
+        let annotations = self.0.message().message_annotations.as_ref()?;
+        match annotations.get(&OwnedKey::from(OFFSET))? {
+            Value::Long(offset) => Some(*offset),
+            _ => None,
+        }
+    }
+
     fn json_line(&self) -> String {
         let message = self.0.message();
         let header = message.header.clone().unwrap_or_default();
@@ -197,6 +207,7 @@ impl Shown for Received {
             let encoded = serde_amqp::to_vec(value).unwrap_or_default();
             (name.clone(), encoded_scalar(&encoded))
         };
+        let offset = self.offset().map(|it| (OFFSET.to_owned(), it.into()));
         let (kind, body) = self.body();
         json::to_line(&json!({
             "userID": self.id(),
@@ -206,7 +217,7 @@ impl Shown for Received {
             "priority": header.priority.0,
             "timestamp": millis(fields.creation_time),
             "expiration": millis(fields.absolute_expiry_time),
-            "properties": properties.map(property).collect::<Json>(),
+            "properties": properties.map(property).chain(offset).collect::<Json>(),
             "body": body,
         }))
     }

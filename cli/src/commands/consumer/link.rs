@@ -32,19 +32,22 @@ impl Link for CoreLink {
     type Session = Session;
 
     fn open(mut session: Session, worker: &Worker) -> Result<Self, Error> {
-        let destination = worker.arguments.messages.destination();
+        let destination = worker.arguments.source();
         let filter = worker.arguments.filter.as_deref().map(filter);
         let subscription = worker.subscription().map(str::to_owned);
         let subscription = subscription.map_or(Subscription::Plain, Subscription::Durable);
         let consumer = session.retry(|session| {
             let client_id = worker.client_id.as_deref();
             let options = ConsumerOptions {
-                queue: destination.subscribe(
-                    session,
-                    &subscription,
-                    client_id,
-                    filter.as_deref(),
-                )?,
+                queue: match worker.arguments.is_stream() {
+                    true => destination.name.clone(),
+                    false => destination.subscribe(
+                        session,
+                        &subscription,
+                        client_id,
+                        filter.as_deref(),
+                    )?,
+                },
                 filter: filter.clone(),
                 browse: false,
             };
@@ -97,7 +100,7 @@ impl Link for AmqpLink {
             &worker.arguments.messages,
             worker.arguments.filter.as_deref(),
         );
-        let (destination, wanted) = (messages.destination(), messages.message_count);
+        let (destination, wanted) = (worker.arguments.source(), messages.message_count);
         amqp::Receiver::open(
             session,
             &destination,

@@ -9,9 +9,10 @@ use super::{Arguments, ClientArguments, ConsumerArguments, ProducerArguments, Re
 use crate::client::connect::{Broker, Protocol};
 use crate::client::{BrokerUrl, Destination, Error};
 use crate::failure::{Failure, Outcome};
+use crate::interruption;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -22,9 +23,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Credit of the producers, in bytes, at least: it is asked for ahead, and is not what is to be measured.
 const PRODUCER_WINDOW_MIN: i32 = 1 << 20;
-
-/// How often Ctrl-C was pressed.
-static INTERRUPTIONS: AtomicUsize = AtomicUsize::new(0);
 
 /// A measurement under way.
 struct Run<'a> {
@@ -38,7 +36,7 @@ pub fn producer(arguments: &ProducerArguments) -> Outcome {
     let common = &arguments.common;
     let mut broker = sending_broker(common)?;
     let destinations = common.destinations(false);
-    catch_interruptions()?;
+    interruption::catch()?;
     let load = Arc::new(Load::new(common, &arguments.send, Clock::start()));
     let threads = load.start(&mut broker, common, &arguments.send, &destinations)?;
     let mut run = Run::new(common, Some(&load), None)?;
@@ -55,7 +53,7 @@ pub fn consumer(arguments: &ConsumerArguments) -> Outcome {
     arguments
         .receive
         .check(broker.client_id.as_ref(), &destinations)?;
-    catch_interruptions()?;
+    interruption::catch()?;
     let listener = Arc::new(Listener::new(Clock::start()));
     let threads = listener.start(
         &mut broker,
@@ -97,7 +95,7 @@ pub fn client(arguments: &ClientArguments) -> Outcome {
     }
     // The consumers have the client ID: the subscriptions are theirs.
     broker.client_id = None;
-    catch_interruptions()?;
+    interruption::catch()?;
     let clock = Clock::start();
     let listener = Arc::new(Listener::new(clock));
     let listening = listener.start(
@@ -142,24 +140,6 @@ fn sending_broker(arguments: &Arguments) -> Result<Broker, Failure> {
         broker.url.producer_window = broker.url.producer_window.max(PRODUCER_WINDOW_MIN);
     }
     Ok(broker)
-}
-
-/// The first Ctrl-C ends the load and leads to the summary, the second ends the program.
-fn catch_interruptions() -> Outcome {
-    ctrlc::set_handler(|| {
-        if INTERRUPTIONS.fetch_add(1, Ordering::Relaxed) > 0 {
-            std::process::exit(130);
-        }
-    })
-    // In a shell it is there from the last time.
-    .or_else(|error| match error {
-        ctrlc::Error::MultipleHandlers => Ok(()),
-        error => Err(Failure::new(format!(
-            "cannot install the Ctrl-C handler: {error}"
-        ))),
-    })?;
-    INTERRUPTIONS.store(0, Ordering::Relaxed);
-    Ok(())
 }
 
 fn all_finished(threads: &[JoinHandle<()>]) -> bool {
@@ -212,13 +192,10 @@ impl<'a> Run<'a> {
 
     /// Shows every second what happens, until it is over.
     fn watch(&mut self, keep_running: impl Fn() -> bool, duration: Option<Duration>) -> Outcome {
-        let interrupted = INTERRUPTIONS.load(Ordering::Relaxed);
+        let interrupted = interruption::count();
         let mut next = Instant::now() + SECOND;
         let is_late = |start: Instant| duration.is_some_and(|duration| start.elapsed() >= duration);
-        while keep_running()
-            && !is_late(self.start)
-            && INTERRUPTIONS.load(Ordering::Relaxed) == interrupted
-        {
+        while keep_running() && !is_late(self.start) && interruption::count() == interrupted {
             if Instant::now() < next {
                 std::thread::sleep(POLL_INTERVAL);
                 continue;
@@ -267,7 +244,7 @@ impl<'a> Run<'a> {
         self.watch(keep_running, None)?;
         let received = listener.received.load(Ordering::Relaxed);
         let missing = expected.saturating_sub(received);
-        let interrupted = INTERRUPTIONS.load(Ordering::Relaxed) > 1;
+        let interrupted = interruption::count() > 1;
         Ok(
             (missing > 0 && !interrupted && listener.failure().is_none())
                 .then(|| Error::Lost(format!("{missing} messages were sent but not received"))),

@@ -11,4 +11,5 @@ use super::handler::Handler;
 pub(super) use attributes::ATTRIBUTES;
 
 /// The operation tables of an address.
-pub(super) const OPERATIONS: &[&[Handler<AddressId>]] = &[control::OPERATIONS];
+pub(super) const OPERATIONS: &[&[Handler<AddressId>]] =
+    &[control::OPERATIONS, super::history::OF_ADDRESS];

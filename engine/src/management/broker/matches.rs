@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The broker's operations that list the matches of address settings and security settings, which Artemis does not have.
 
-use hind_model::address::stamps::Stamp;
 use hind_model::json::Json;
 use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permissions;
@@ -9,7 +8,8 @@ use hind_model::settings::matches::Matches;
 
 use crate::context::Context;
 use crate::management::handler::{Handler, operation};
-use crate::settings::{address_json, security_json, stamps_json};
+use crate::settings::additions_json::{Additions, Naming};
+use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
 
 /// The most matches in one result.
@@ -21,8 +21,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let all = &cx.settings.address_settings;
         let kind = SettingKind::Address;
         let written = |pattern: &str, settings: &_| {
-            let stamps = all.stamps_of_match(pattern).written();
-            stamps_json::added_to(address_json::written(settings), stamps, Stamp::element)
+            Additions::of_match(all, pattern)
+                .added_to(address_json::written(settings), Naming::Element)
         };
         let (matches, listed) = list(cx, kind, all, address, &written);
         let effective = address.map(|it| effective(cx, it));
@@ -46,10 +46,8 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 /// All settings of an address, by their names in broker.xml.
 fn effective(cx: &Context, address: &str) -> Json {
     let name = cx.settings.lookup_name(address);
-    let stamps = cx.settings.address_settings.stamps_for(&name);
     let settings = address_json::effective(&cx.settings_for(address));
-    let stamps = Stamp::ALL.map(|it| (it, stamps.has(it)));
-    stamps_json::added_to(settings, stamps, Stamp::element)
+    Additions::effective(&cx.settings.address_settings, &name).added_to(settings, Naming::Element)
 }
 
 /// The members `matches` and `count`, and the number of listed matches. With an address, only its matches are listed, the

@@ -47,6 +47,7 @@ pub(super) const OPERATIONS: &[&[Handler<()>]] = &[
     locks::OPERATIONS,
     instance::OPERATIONS,
     message_counters::OPERATIONS,
+    super::history::OF_BROKER,
     super::explain::OPERATIONS,
     super::route::OPERATIONS,
 ];

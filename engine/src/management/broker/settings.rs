@@ -2,14 +2,14 @@
 //! The broker's operations that read and change address settings and security settings.
 
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
-use hind_model::address::stamps::{Stamp, Stamps};
 use hind_model::json::Json;
 
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_setting, store_setting, store_with_stamps};
-use crate::settings::{ClusteredSettings, address_json, security_json, stamps_json};
+use crate::management::runtime_settings::{remove_setting, store_setting, store_with_additions};
+use crate::settings::additions_json::{Additions, Naming};
+use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::storage::record::SettingKind;
 
 /// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
@@ -95,12 +95,12 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         for written in matches.all(name) {
             merged.merge(written);
         }
-        Ok(shown(merged, matches.stamps_for(name)))
+        Ok(shown(merged, Additions::merged(matches, name)))
     }),
     overload("addAddressSettings", 2, |call, (), with| {
         let text = with.text(1).unwrap_or_default();
-        let (settings, stamps) = address_json::parse_with_stamps(text)?;
-        call.set_address(&with.name(0)?, &settings, stamps)
+        let (settings, additions) = address_json::parse_with_additions(text)?;
+        call.set_address(&with.name(0)?, &settings, additions)
     }),
     operation("addAddressSettings", |call, (), with| {
         call.set_address_from_parameters(with)
@@ -148,7 +148,7 @@ impl Call<'_, '_> {
             (*name, if is_empty { &Json::Null } else { value })
         });
         let settings = address_json::read(values)?;
-        self.set_address(&with.name(0)?, &settings, Stamps::default())?;
+        self.set_address(&with.name(0)?, &settings, Additions::default())?;
         Ok(Json::Null)
     }
 
@@ -157,20 +157,20 @@ impl Call<'_, '_> {
         &mut self,
         pattern: &str,
         settings: &AddressSettingsOverrides,
-        stamps: Stamps,
+        additions: Additions,
     ) -> Outcome {
         check(self.router.cx.settings.address_settings.admits(pattern))?;
         let text = address_json::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
-        store_with_stamps(
+        store_with_additions(
             &mut self.router,
             self.deployment,
             self.from,
             setting,
-            (text, stamps),
+            (text, additions),
             self.turn,
         )?;
-        Ok(shown(settings.clone(), stamps))
+        Ok(shown(settings.clone(), additions))
     }
 
     fn set_permissions_from_lists(&mut self, with: Arguments<'_>) -> Outcome {
@@ -245,14 +245,14 @@ fn permissions_on(settings: &ClusteredSettings, address: &str) -> Vec<(String, [
 }
 
 /// Settings as JSON text, with the two defaults that Artemis always shows.
-fn shown(mut settings: AddressSettingsOverrides, stamps: Stamps) -> Json {
+fn shown(mut settings: AddressSettingsOverrides, additions: Additions) -> Json {
     let defaults = AddressSettings::default();
     let page_size = &mut settings.management_browse_page_size;
     page_size.get_or_insert(defaults.management_browse_page_size);
     let unit = &mut settings.slow_consumer_threshold_measurement_unit;
     unit.get_or_insert(defaults.slow_consumer_threshold_measurement_unit);
     let json = address_json::to_json(&settings);
-    let json = stamps_json::added_to(json, stamps.written(), Stamp::member);
+    let json = additions.added_to(json, Naming::Member);
     json.to_string().into()
 }
 

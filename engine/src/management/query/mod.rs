@@ -179,7 +179,8 @@ impl Call<'_, '_> {
                 audit_call(self.router.cx, self.from, &request, self.turn);
                 let outcome = self.invoke(found, &operation, &parameters);
                 // The jobs of a suspended broker do not run, and must not pile up.
-                let is_unfinished = self.deferred.is_some() || self.later.is_some();
+                let is_unfinished =
+                    self.deferred.is_some() || self.later.is_some() || self.history_task.is_some();
                 if is_unfinished && *availability != Availability::Active {
                     return Err(availability.refusal());
                 }

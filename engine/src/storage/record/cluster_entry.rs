@@ -31,7 +31,7 @@ pub enum Table {
     MirrorSpans = 8,
     /// The key is the name of a connection router, a NUL and a client's key; the value is the node id of its target.
     RouterTargets = 9,
-    /// The key is the match of address settings that management has set; the value is the JSON of their stamps.
+    /// The key is the match of address settings that management has set; the value is the JSON of their stamps and history settings.
     Stamps = 10,
 }
 

@@ -2,7 +2,9 @@
 //! The histories of addresses: what they keep, for how long, and how consumers read them.
 
 mod content;
+mod operations;
 mod pairs_apart;
+mod replay;
 mod retention;
 mod sessions;
 mod streams;

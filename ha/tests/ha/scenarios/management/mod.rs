@@ -14,7 +14,7 @@ mod notifications;
 mod operators;
 mod paged;
 mod plugins;
-mod queries;
+pub(crate) mod queries;
 mod route;
 mod settings;
 mod survey;

@@ -40,7 +40,7 @@ fn names(attributes: &[&str]) -> Arc<[String]> {
     attributes.iter().map(ToString::to_string).collect()
 }
 
-pub(super) fn invoke(resource: Resource, operation: &str, parameters: &str) -> Query {
+pub(crate) fn invoke(resource: Resource, operation: &str, parameters: &str) -> Query {
     let Ok(Json::List(parameters)) = Json::parse(parameters) else {
         panic!("not a list: {parameters}");
     };
@@ -62,7 +62,7 @@ fn cause(answer: Result<Answer, Fault>) -> Option<Cause> {
 }
 
 impl Broker {
-    pub(super) fn begin_query(&mut self, user: &str, query: Query) -> Ticket {
+    pub(crate) fn begin_query(&mut self, user: &str, query: Query) -> Ticket {
         let (ticket, caller) = (self.ticket(), caller(user));
         self.input(Input::Query(Box::new(QueryRequest {
             ticket,
@@ -72,11 +72,11 @@ impl Broker {
         ticket
     }
 
-    pub(super) fn answers(&mut self) -> Vec<Answered> {
+    pub(crate) fn answers(&mut self) -> Vec<Answered> {
         self.node.take_answers().collect()
     }
 
-    pub(super) fn query_as(&mut self, user: &str, query: Query) -> Result<Answer, Fault> {
+    pub(crate) fn query_as(&mut self, user: &str, query: Query) -> Result<Answer, Fault> {
         let ticket = self.begin_query(user, query);
         for _ in 0..10_000 {
             if let Some((of, answer)) = self.answers().pop() {
@@ -88,7 +88,7 @@ impl Broker {
         panic!("no answer");
     }
 
-    pub(super) fn query_value(&mut self, query: Query) -> Json {
+    pub(crate) fn query_value(&mut self, query: Query) -> Json {
         match self.query_as("admin", query) {
             Ok(Answer::Value(value)) => value,
             other => panic!("{other:?}"),

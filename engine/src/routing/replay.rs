@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Sends the messages of a history again, each as a new send.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::message::{Message, Value, properties};
+use smallvec::{SmallVec, smallvec};
+
+use super::address_stamps::stamp_copy;
+use super::target::has_bindings;
+use super::{Purpose, Router};
+use crate::address::full_policy::Admission;
+use crate::address::registry::Address;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::paging::PageStore;
+use crate::paging::admission::admission_of;
+use crate::routed::address_of;
+use crate::turn::{Turn, Unit};
+
+/// Where the messages of a replay come from and go to.
+#[derive(Debug)]
+pub(crate) struct ReplayRoute {
+    pub source: Arc<str>,
+    /// An address or an FQQN. If it is the source, a message that was sent to an FQQN goes there again.
+    pub target: Arc<str>,
+}
+
+/// The result of [`ReplayRoute::send`].
+#[derive(Debug)]
+pub(crate) enum Replayed {
+    /// A queue has taken the message.
+    Queued,
+    /// The target's queues do not want it.
+    Unrouted,
+    /// It is not sent, because this address is [full](is_full).
+    Full(AddressId),
+}
+
+/// Whether an address would block a producer, or refuse or drop its message.
+pub(crate) fn is_full(cx: &Context, pages: &PageStore, address: &Address) -> bool {
+    address.shut || admission_of(cx, pages, address) != Admission::Accept
+}
+
+impl ReplayRoute {
+    /// Routes and stores a copy of a message. The session's user needs the permissions of a producer.
+    ///
+    /// # Errors
+    /// A permission is missing, or the target has no queue and none can be created.
+    pub fn send(
+        &self,
+        router: &mut Router<'_>,
+        (from, session): (ConnectionId, SessionId),
+        original: &Message,
+        turn: &mut Turn<'_>,
+    ) -> Result<Replayed, Failure> {
+        let is_kept = self.target == self.source && *address_of(original) == *self.source;
+        let name = if is_kept {
+            &original.address
+        } else {
+            &self.target
+        };
+        let (address, queue) = split_fqqn(name);
+        let is_own = *address == *self.source;
+        router.cluster.adopt_address(router.cx, name, turn);
+        let is_bound = |router: &Router<'_>| {
+            has_bindings(
+                &router.cx.state,
+                router.cluster,
+                &router.own.diverts,
+                address,
+            )
+        };
+        let was_bound = is_bound(router);
+        let routing = self.routing(router.cx, name, original, was_bound);
+        if !was_bound && queue.is_none() && routing == Some(Multicast) {
+            return Err(no_queue(address));
+        }
+        let mut copy = copy_of(original, name, routing);
+        stamp_copy(router.cx, &self.source, None, &mut copy, turn.now.wall);
+        let send = Send {
+            message: copy.into(),
+            retain: false,
+            packet: None,
+            routing,
+            transaction: None,
+            upload: None,
+            ticket: None,
+        };
+        let target = match router.target(from, session, &send, turn) {
+            // The one queue that this message was sent to is gone, which says nothing about the others.
+            Err(Refusal::QueueMissing(_)) if is_kept => return Ok(Replayed::Unrouted),
+            target => target?,
+        };
+        if !was_bound && !is_bound(router) {
+            return Err(no_queue(address));
+        }
+        if let Some(full) = Self::full_address(router, target.address, &send.message) {
+            return Ok(Replayed::Full(full));
+        }
+        let routed = match is_own {
+            true => router.route_for(Purpose::Replay, send.message, target, routing, None, turn),
+            false => router.route(send.message, target, routing, None, turn),
+        };
+        let (mut unit, is_queued) = (Unit::new(), routed.reaches_a_queue());
+        routed.records(&mut unit);
+        router.cx.commit(None, &unit, true, turn);
+        if router.cx.settings.audit.message {
+            router.cx.message_audit().sent(from, &routed.message, turn);
+        }
+        routed.enqueue(router.cx, router.pages, None, turn);
+        Ok(match is_queued {
+            true => Replayed::Queued,
+            false => Replayed::Unrouted,
+        })
+    }
+
+    /// The routing type that the producer has asked for, if the target has it. A new target becomes a queue.
+    fn routing(
+        &self,
+        cx: &Context,
+        name: &str,
+        original: &Message,
+        is_bound: bool,
+    ) -> Option<RoutingType> {
+        let (address, queue) = split_fqqn(name);
+        if let Some(queue) = queue.and_then(|it| cx.state.queues.named(it)) {
+            return Some(queue.routing());
+        }
+        let asked = asked_routing(original);
+        match cx.state.addresses.named(address) {
+            Some(address) => asked.map(|asked| match asked {
+                _ if address.has(asked) => asked,
+                Anycast => Multicast,
+                Multicast => Anycast,
+            }),
+            None if is_bound => asked,
+            None => asked.filter(|_| *address == *self.source).or(Some(Anycast)),
+        }
+    }
+
+    /// The first full address among the target and those that the message would be diverted to.
+    fn full_address(
+        router: &Router<'_>,
+        target: AddressId,
+        message: &Message,
+    ) -> Option<AddressId> {
+        let addresses = &router.cx.state.addresses;
+        let (mut seen, mut next): (SmallVec<[_; 4]>, _) = (smallvec![target], 0);
+        while let Some(address) = seen.get(next).and_then(|id| addresses.get(*id)) {
+            if is_full(router.cx, router.pages, address) {
+                return Some(address.record.id);
+            }
+            for divert in router.own.diverts.applicable(&address.record.name, message) {
+                for name in &divert.deployment.forwarding {
+                    let id = addresses.id(split_fqqn(name).0);
+                    seen.extend(id.filter(|it| !seen.contains(it)));
+                }
+            }
+            next += 1;
+        }
+        None
+    }
+}
+
+fn asked_routing(message: &Message) -> Option<RoutingType> {
+    let number = message.asked_routing()?;
+    Some(if number == 0 { Multicast } else { Anycast })
+}
+
+/// A copy that neither duplicate detection nor a mirror takes for the original.
+fn copy_of(original: &Message, address: &Arc<str>, routing: Option<RoutingType>) -> Message {
+    let mut copy = Message {
+        address: Arc::clone(address),
+        properties: original.properties.without_mark(),
+        ..original.clone()
+    };
+    if copy.properties.get(properties::DUPLICATE_ID).is_some() {
+        copy.set_broker_properties(&[(properties::DUPLICATE_ID, None)]);
+    }
+    if asked_routing(original).is_some_and(|asked| Some(asked) != routing) {
+        let mut changed = copy.properties.without(&[properties::ROUTING_TYPE]);
+        let number = i8::from(routing == Some(Anycast));
+        changed.push(properties::ROUTING_TYPE, Value::Byte(number));
+        copy.properties = changed.finish();
+    }
+    copy
+}
+
+fn no_queue(address: &str) -> Failure {
+    Failure::new(format!(
+        "Address {address} has no queue, so its messages would be lost; create one, or choose another target"
+    ))
+}
