@@ -8,6 +8,7 @@ use super::*;
 use crate::scenarios::large_messages::{SIZE, body, download, send_large};
 use crate::scenarios::pair_files::take_over;
 use crate::scenarios::pairs::{self, Pair};
+use crate::scenarios::resources::temporary;
 
 #[test]
 fn a_history_keeps_consumed_and_unrouted_messages_with_their_offsets_across_restarts() {
@@ -107,6 +108,31 @@ fn a_history_outlasts_its_address() {
     assert_eq!(broker.queue_len("q"), None);
     broker.send_many(1, "q", 3..5);
     assert_eq!(read(&mut broker, "q", "first"), numbered(0..5));
+}
+
+#[test]
+fn a_topic_that_a_non_durable_subscriber_has_created_keeps_a_history_and_a_temporary_queue_none() {
+    let mut broker = keeping(ON);
+    let subscription = CreateQueue {
+        address: "news".into(),
+        routing: Some(Multicast),
+        ..temporary("subscription")
+    };
+    broker.create(1, subscription);
+    broker.create(1, temporary("reply"));
+    broker.send(1, message("news", "m0"), Some(Multicast));
+    broker.send(1, message("reply", "m0"), Some(Anycast));
+    assert_eq!(read(&mut broker, "news", "first"), numbered(0..1));
+    assert_eq!(broker.count("reply"), 1);
+    assert!(
+        broker
+            .node
+            .engine()
+            .state()
+            .histories
+            .named("reply")
+            .is_none()
+    );
 }
 
 #[test]
