@@ -296,7 +296,7 @@ impl Engine {
 
     fn dispatch_command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         if self.cx.settings.audit.base || self.cx.settings.audit.resource {
-            self.cx.audit_command(from, &command, turn);
+            self.cx.command_audit().command(from, &command, turn);
         }
         match command {
             Command::Session(

@@ -2,6 +2,7 @@
 //! The lowest layer of the engine, which every subsystem takes as an argument: durable state, the gate and the connections.
 
 mod audit;
+mod audit_commands;
 pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
