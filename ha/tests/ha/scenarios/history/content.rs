@@ -15,6 +15,8 @@ fn a_history_keeps_consumed_and_unrouted_messages_with_their_offsets_across_rest
     let mut broker = keeping(ON);
     broker.send_many(1, "q", 0..30);
     broker.send_many(1, "news", 0..5);
+    let news = broker.node.engine().state().addresses.named("news");
+    assert_eq!(news.map(|it| (it.routed, it.unrouted)), Some((5, 0)));
     broker.consume(2, 1, "q", Some(Anycast));
     assert_eq!(broker.drain(2, 1).len(), 30);
     for end in [33, 34, 60] {
@@ -171,7 +173,7 @@ fn a_backup_has_the_same_offsets_and_repairs_a_damaged_file() {
     pair.brokers[0].consume(2, 1, "q;x-stream-offset=first", None);
     let mut all = Vec::new();
     for _ in 0..5 {
-        pair.pass(10);
+        pair.pass(100);
         all.extend(received(&mut pair.brokers[0]));
     }
     assert_eq!(all, numbered(0..45));
@@ -180,6 +182,25 @@ fn a_backup_has_the_same_offsets_and_repairs_a_damaged_file() {
     let backup = &mut pair.brokers[1];
     backup.send_many(2, "q", 45..50);
     assert_eq!(read(backup, "q", "first"), numbered(0..50));
+}
+
+#[test]
+fn a_damaged_file_waits_for_an_absent_backup_that_has_it() {
+    let mut pair = Pair::with(|primary| with_history(pairs::settings(primary), ON));
+    pair.brokers[0].connect(2, "a");
+    pair.brokers[0].send_many(2, "q", 0..15);
+    pair.pass(500);
+    pair.kill(1);
+    pair.force(0);
+    let primary = &mut pair.brokers[0];
+    let page = files(primary)[0];
+    primary.pages.get_mut(&page).expect("a file")[300] ^= 1;
+    primary.connect(2, "a");
+    primary.consume(2, 1, "q;x-stream-offset=first", None);
+    assert_eq!(received(primary), []);
+    pair.restart(1);
+    pair.pass(2_000);
+    assert_eq!(received(&mut pair.brokers[0]), numbered(0..15));
 }
 
 #[test]
