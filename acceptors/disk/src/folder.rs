@@ -14,7 +14,7 @@ use hind_engine::storage;
 use hind_engine::storage::file::{FIRST_HISTORY_PAGE, HISTORY_PREFIX, is_history};
 use hind_model::id::PageId;
 
-use crate::page_cache;
+use crate::page_cache::{self, RecentFiles};
 
 use super::idle::Idle;
 use super::{During, Fault, is_linked, write_gathered};
@@ -41,6 +41,7 @@ pub struct Folder {
     begun: bool,
     idle: Idle,
     deleted: PendingDeletions,
+    recent: RecentFiles,
     open: BTreeMap<u64, Open>,
     /// Counts uses, to know the oldest.
     uses: u64,
@@ -86,6 +87,7 @@ impl Folder {
             begun: false,
             idle: Idle::new(path, idle_max),
             deleted: PendingDeletions::new(path),
+            recent: RecentFiles::default(),
             open: BTreeMap::new(),
             uses: 0,
             unsynced: false,
@@ -133,6 +135,10 @@ impl Folder {
         let path = self.file_path(number);
         let open = self.opened(number, false)?;
         open.sync().during("sync", &path)?;
+        let length = open.end;
+        if is_history(PageId(number)) {
+            self.recent.add(path, length);
+        }
         if self.unsynced {
             let directory = File::open(&self.path).during("open", &self.path)?;
             directory.sync_all().during("sync", &self.path)?;

@@ -25,6 +25,8 @@ use crate::turn::Turn;
 
 /// Bytes of a page that are collected in memory before they are written.
 const PIECE: u64 = 64 * 1024;
+/// The same for a history. Each write wakes the disk's thread, and readers at its end take their messages from memory.
+const HISTORY_PIECE: u64 = 256 * 1024;
 /// The most bytes that all pages together may collect in memory.
 const UNWRITTEN_MAX: u64 = 4 * 1024 * 1024;
 /// The most bytes in all open pages together. The journal still holds them, so recovery must replay them.
@@ -430,8 +432,11 @@ fn is_due_to_be_written(state: &State, id: PageId) -> bool {
     let page = state.pages.get(id);
     page.is_none_or(|page| {
         let address = state.addresses.get(page.address);
-        let size = address.map_or(PIECE, |address| address.settings.page_size_bytes);
-        page.unwritten_bytes >= PIECE.min(size) || page.stage > Stage::Open
+        let piece = match page.history {
+            Some(_) => HISTORY_PIECE,
+            None => address.map_or(PIECE, |it| PIECE.min(it.settings.page_size_bytes)),
+        };
+        page.unwritten_bytes >= piece || page.stage > Stage::Open
     })
 }
 
