@@ -140,6 +140,36 @@ enum Purpose {
     Placement,
 }
 
+impl Purpose {
+    /// Whether the message is new to its address. An undelivered one that no queue takes is dropped, or stays where it is.
+    fn adds_to_history(self, is_unrouted: bool) -> bool {
+        self == Self::Send || self == Self::Undelivered && !is_unrouted
+    }
+}
+
+impl Sent<'_> {
+    /// Counts the message as dropped, unrouted or routed. `is_kept`: a history has it.
+    #[inline]
+    fn count(self, cx: &mut Context, is_unrouted: bool, is_kept: bool, turn: &mut Turn<'_>) {
+        let id = self.target.address;
+        if self.overflows {
+            note_dropped(cx, id, Some(cx.fill(id)), turn);
+        } else if is_unrouted && !(is_kept && is_read_as_stream(cx, id)) {
+            let is_expected = is_kept || self.message.published.is_some();
+            note_unrouted(
+                &mut cx.state,
+                &cx.settings,
+                id,
+                self.routing,
+                is_expected,
+                turn,
+            );
+        } else if let Some(address) = cx.state.addresses.get_mut(id) {
+            address.routed += 1;
+        }
+    }
+}
+
 impl Router<'_> {
     /// The same router for a shorter time, to be kept in a struct.
     pub(crate) fn reborrow(&mut self) -> Router<'_> {
@@ -365,21 +395,12 @@ impl Router<'_> {
             route_forwards(self, sent, forwards, scheduled, &mut diverted.copies, turn);
         }
         let is_unrouted = chosen.is_empty() && diverted.copies.is_empty();
-        let is_new = !is_moved
-            && (purpose == Purpose::Send || purpose == Purpose::Undelivered && !is_unrouted);
-        let history = (is_new && !overflows && !diverted.exclusive)
+        let is_gone = is_moved || diverted.exclusive || overflows && chosen.is_empty();
+        let history = (!is_gone && purpose.adds_to_history(is_unrouted))
             .then(|| (self.pages).history_place(self.cx, target.address, &message, turn))
             .flatten();
-        if overflows {
-            let fill = self.cx.fill(target.address);
-            note_dropped(self.cx, target.address, Some(fill), turn);
-        } else if is_unrouted {
-            let is_expected = message.published.is_some() || history.is_some();
-            let (state, settings) = (&mut self.cx.state, &self.cx.settings);
-            note_unrouted(state, settings, target.address, routing, is_expected, turn);
-        } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
-            address.routed += 1;
-        }
+        let sent = Sent { overflows, ..sent };
+        sent.count(self.cx, is_unrouted, history.is_some(), turn);
         if self.cx.mirrors.is_on() {
             let is_exact = named.is_some() || target.queue.is_some();
             let (sent, copies) = ((&*message, target.address), &mut diverted.copies);
@@ -404,6 +425,16 @@ impl Router<'_> {
             diverted: diverted.copies,
         }
     }
+}
+
+/// Whether an address needs no queue, because an address setting gives it a history.
+fn is_read_as_stream(cx: &Context, id: AddressId) -> bool {
+    let matches = &cx.settings.address_settings;
+    cx.state.addresses.get(id).is_some_and(|address| {
+        let name = || cx.settings.lookup_name(&address.record.name);
+        address.queues.is_empty()
+            && (matches.retention().is_none() || matches.merged_history(&name()).enabled.is_some())
+    })
 }
 
 /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
