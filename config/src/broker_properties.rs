@@ -18,6 +18,7 @@ mod names;
 mod permissions;
 mod place;
 mod policies;
+mod retention;
 pub(crate) mod sites;
 mod source;
 mod tree;

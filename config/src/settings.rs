@@ -6,7 +6,6 @@ use std::time::Duration;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::address::stamps::Stamps;
-use hind_model::history::settings::{HistoryOverrides, JournalRetention};
 use hind_model::security::rates::RateSettings;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
@@ -23,6 +22,7 @@ use crate::broker::connection_routers::{self, ConnectionRouter, RouterContext};
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
 use crate::broker::discovery_groups::DiscoveryGroups;
+use crate::broker::history::Histories;
 use crate::broker::jmx::Jmx;
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
 use crate::broker::lock_coordinators::{self, LockCoordinator};
@@ -131,8 +131,7 @@ pub struct Settings {
     pub(crate) plugins: BrokerPlugins,
     /// The part of `address_settings` that Artemis does not have.
     pub(crate) stamps: Vec<(String, Stamps)>,
-    pub(crate) histories: Vec<(String, HistoryOverrides)>,
-    pub(crate) retention: Option<JournalRetention>,
+    pub(crate) histories: Histories,
     pub(crate) reported: Reported,
     pub(crate) rbac: MessageRbac,
     effective: Vec<Effective>,
@@ -247,8 +246,7 @@ pub(crate) fn read(
         colocation: Colocation::None,
         plugins,
         stamps: address_settings::stamps(core),
-        histories: crate::broker::history::matches(core),
-        retention: crate::broker::history::retention(core),
+        histories: Histories::read(core, findings),
         message_rbac: is_for_messages.then(|| rbac.clone()),
         rbac,
         effective: Vec::new(),

@@ -6,11 +6,28 @@ use std::time::Duration;
 
 use hind_model::history::settings::{HistoryOverrides, JournalRetention};
 
+use crate::error::{Findings, Level};
 use crate::value;
 use crate::xml::Element;
 
+/// Which addresses keep a history.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct Histories {
+    pub matches: Vec<(String, HistoryOverrides)>,
+    pub retention: Option<JournalRetention>,
+}
+
+impl Histories {
+    pub fn read(core: &Element, findings: &mut Findings) -> Self {
+        Self {
+            matches: matches(core),
+            retention: retention(core, findings),
+        }
+    }
+}
+
 /// The history settings of every match that sets one. Of two equal matches the first applies.
-pub(crate) fn matches(core: &Element) -> Vec<(String, HistoryOverrides)> {
+fn matches(core: &Element) -> Vec<(String, HistoryOverrides)> {
     let mut all: BTreeMap<&str, HistoryOverrides> = BTreeMap::new();
     for setting in core
         .all("address-settings")
@@ -36,8 +53,25 @@ pub(crate) fn matches(core: &Element) -> Vec<(String, HistoryOverrides)> {
 }
 
 /// The retention of the whole broker, if it is on.
-pub(crate) fn retention(core: &Element) -> Option<JournalRetention> {
+fn retention(core: &Element, findings: &mut Findings) -> Option<JournalRetention> {
     let element = core.child("journal-retention-directory")?;
+    if element.text.is_empty() {
+        let note = "<journal-retention-directory> names no directory, so retention is off; name one to turn it on";
+        findings.note(
+            Level::Warn,
+            &element.position,
+            &element.name,
+            note.to_owned(),
+        );
+        return None;
+    }
+    let note = "the directory of <journal-retention-directory> is not used; histories are kept in the paging directory";
+    findings.note(
+        Level::Info,
+        &element.position,
+        &element.name,
+        note.to_owned(),
+    );
     let text = |name| element.attribute(name).map(|it| it.value.as_str());
     let unit: u64 = match text("unit") {
         Some("SECONDS") => 1,

@@ -58,10 +58,10 @@ impl Settings {
         for (pattern, stamps) in &self.stamps {
             address_settings.put_stamps(pattern, *stamps);
         }
-        for (pattern, history) in &self.histories {
+        for (pattern, history) in &self.histories.matches {
             address_settings.put_history(pattern, *history);
         }
-        address_settings.set_retention(self.retention);
+        address_settings.set_retention(self.histories.retention);
         EngineSettings {
             addresses: self
                 .addresses

@@ -12,7 +12,7 @@ use crate::xml::Element;
 use crate::xml::check::shown;
 
 use super::names::{self, Names};
-use super::{addresses, federations, permissions, policies, sites};
+use super::{addresses, federations, permissions, policies, retention, sites};
 
 /// The attributes that identify an item of a list.
 const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
@@ -198,6 +198,11 @@ impl Places<'_> {
             return outcome;
         }
         if let Some(outcome) = federations::put(self, element, (of, name), inner) {
+            return outcome;
+        }
+        if of == ROOT
+            && let Some(outcome) = retention::put(element, name, inner)
+        {
             return outcome;
         }
         if let Some(target) = self.names.target(of, name) {

@@ -10,6 +10,7 @@ mod diverts;
 mod edit;
 mod federations;
 mod forwarding;
+mod history;
 mod limits;
 mod lock_coordinators;
 mod mutations;

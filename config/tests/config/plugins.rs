@@ -8,7 +8,7 @@ use hind_model::settings::SEE_PLUGINS;
 const AUTHORIZATION: &str =
     "org.apache.activemq.artemis.core.server.plugin.impl.BrokerMessageAuthorizationPlugin";
 
-fn read(inside: &str, properties: &str) -> Result<Loaded, Vec<String>> {
+pub(crate) fn read(inside: &str, properties: &str) -> Result<Loaded, Vec<String>> {
     let xml =
         format!("<configuration><core xmlns=\"urn:activemq:core\">{inside}</core></configuration>");
     let properties = BrokerProperties::parse("broker.properties", properties).expect("properties");
