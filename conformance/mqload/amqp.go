@@ -299,6 +299,9 @@ func (c *amqpConn) attach(o *opts, name string, recv bool, dest string) {
 		if code == 0x29 {
 			nulls = 5 // target: capabilities at index 6
 		}
+		if o.stream {
+			return streamTerminus(code, dest)
+		}
 		if o.version != "slash" {
 			for i := 0; i < nulls; i++ {
 				t = append(t, 0x40)
@@ -323,6 +326,18 @@ func (c *amqpConn) attach(o *opts, name string, recv bool, dest string) {
 		f = aUint(f, 0)
 		c.w.Write(frame(0, aList(0x12, 10, f)))
 	}
+}
+
+// streamTerminus is the target of a stream, or its source from the first offset.
+func streamTerminus(code byte, name string) []byte {
+	fields := aStr(nil, "/queues/"+name)
+	if code == 0x29 {
+		return aList(code, 1, fields)
+	}
+	const key = "rabbitmq:stream-offset-spec"
+	filter := aStr(aSym(append(aSym(nil, key), 0), key), "first")
+	fields = append(fields, 0x40, 0x40, 0x40, 0x40, 0x40, 0x40, 0xc1, byte(1+len(filter)), 2)
+	return aList(code, 8, append(fields, filter...))
 }
 
 func (amqpDriver) newSender(o *opts, id int, dest string, acked func(int)) (sender, error) {

@@ -77,6 +77,6 @@ type opts struct {
 	durability                                              string
 	pid, n, size, prod, cons, queues, window, qos, conns    int
 	e2e, rate, warm, ackBatch                               int
-	persistent, topic, shared, durSub, backlog              bool
+	persistent, topic, shared, durSub, backlog, stream      bool
 	maxSec                                                  float64
 }

@@ -55,6 +55,7 @@ func main() {
 	flag.BoolVar(&o.durSub, "durable-sub", false, "mqtt: subscriber keeps its session (clean session off)")
 	flag.BoolVar(&o.shared, "shared", false, "mqtt: shared subscriptions")
 	flag.BoolVar(&o.backlog, "backlog", false, "the consumers connect after the last send")
+	flag.BoolVar(&o.stream, "stream", false, "amqp: after the last send, read /queues/NAME from its first offset, and measure only that")
 	flag.IntVar(&o.ackBatch, "ack-batch", 1, "core, openwire: the most messages that one acknowledgement covers")
 	flag.Float64Var(&o.maxSec, "max-sec", 60, "stop sending or connecting after this time; a warm-up stops after a quarter of it")
 	flag.StringVar(&ports, "ports", "", "startup: ports to wait for, comma separated")
@@ -74,6 +75,7 @@ func main() {
 	if o.proto == "mqtt" {
 		o.topic = true
 	}
+	o.backlog = o.backlog || o.stream
 	if o.backlog && (o.topic || o.warm > 0 || o.e2e > 0) {
 		die("--backlog needs a queue, and excludes --warm and --e2e")
 	}

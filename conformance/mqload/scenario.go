@@ -42,7 +42,8 @@ type scenario struct {
 	producers []producer
 	consumers []closer
 	latencies []*hist
-	inFlight  *gate // nil without --e2e
+	inFlight  *gate   // nil without --e2e
+	before    procUse // what the broker had used when the measured part began
 }
 
 // runPC runs producers and consumers: a warm-up, then the measured part.
@@ -83,10 +84,11 @@ func (s *scenario) run(res *result) error {
 			return fmt.Errorf("warm-up: %w", err)
 		}
 	}
-	before, clientBefore, startNs := use(s.pid), selfCPU(), nowNs()
+	s.before = use(s.pid)
+	clientBefore, startNs := selfCPU(), nowNs()
 	err := s.runPhase(measured, s.n/s.prod, float64(s.rate)/float64(s.prod), s.maxSec)
 	clientCPU := selfCPU() - clientBefore
-	s.report(res, startNs, before, use(s.pid), clientCPU)
+	s.report(res, startNs, s.before, use(s.pid), clientCPU)
 	res.Capped = err == nil && res.Messages < s.n/s.prod*s.prod
 	return err
 }
@@ -168,6 +170,9 @@ func (s *scenario) runPhase(kind byte, count int, rate, seconds float64) error {
 		return fmt.Errorf("not every send was acknowledged: %w", err)
 	}
 	p.sendSeconds = time.Since(start).Seconds()
+	if s.stream {
+		s.before = use(s.pid)
+	}
 	if s.backlog {
 		if err := s.openConsumers(); err != nil {
 			return err
