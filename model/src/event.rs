@@ -320,24 +320,17 @@ impl fmt::Display for Refusal {
                 user,
                 permission,
                 address,
-                queue: None,
-            } => {
-                write!(
+                queue,
+            } => match queue {
+                None => write!(
                     f,
                     "AMQ229032: User: {user} does not have permission='{permission}' on address {address}"
-                )
-            }
-            Self::NotAuthorized {
-                user,
-                permission,
-                address,
-                queue: Some(queue),
-            } => {
-                write!(
+                ),
+                Some(queue) => write!(
                     f,
                     "AMQ229213: User: {user} does not have permission='{permission}' for queue {queue} on address {address}"
-                )
-            }
+                ),
+            },
             Self::SessionLimit { user, allowed } => write!(
                 f,
                 "AMQ229110: Too many sessions for user '{user}'. Sessions allowed: {allowed}."
