@@ -3,7 +3,7 @@
 
 use std::fs;
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::data_tools::data;
 use super::stomp::Stomp;
@@ -53,7 +53,7 @@ fn records(place: &Place) -> Vec<(PathBuf, u8, Range<usize>)> {
     all
 }
 
-fn flip(path: &PathBuf, at: usize) {
+fn flip(path: &Path, at: usize) {
     let mut file = fs::read(path).expect("read");
     file[at] ^= 1;
     fs::write(path, file).expect("written");
