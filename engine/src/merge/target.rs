@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
-use hind_model::message::{Body, LargeBody};
+use hind_model::message::{Body, LargeBody, Message};
 use hind_model::ordered::OrderedMap;
 
 use super::branches::Branches;
@@ -134,11 +134,11 @@ impl MergeTarget {
             }
             Item::Record(Record::Message(record)) => {
                 self.progress.message = record.message.id;
-                self.merge_message(router, &record, body, turn);
+                self.merge_message(router, (&record, false), body, turn);
             }
             Item::Record(Record::Paged(record)) => {
                 self.progress.place = Some(record.place);
-                self.merge_message(router, &record.message, body, turn);
+                self.merge_message(router, (&record.message, true), body, turn);
             }
             Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
                 self.adopt_branch(router, record, turn)
@@ -175,7 +175,7 @@ impl MergeTarget {
     fn merge_message(
         &mut self,
         router: &mut Router<'_>,
-        record: &MessageRecord,
+        (record, is_paged): (&MessageRecord, bool),
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
@@ -202,7 +202,7 @@ impl MergeTarget {
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
         let mut routed = route_onto(router.cx, message, &queues, scheduled.unwrap_or(0), turn);
-        let address = router.cx.state.addresses.id(address_of(&routed.message));
+        let address = history_address(&router.cx.state, &routed.message, (&queues, is_paged));
         if let Some(address) = address.filter(|_| !self.parks) {
             routed.history =
                 (router.pages).history_place(router.cx, address, &routed.message, turn);
@@ -455,4 +455,22 @@ pub(super) fn replace_body(body: &mut Body, with: Option<LargeId>) {
             size: large.size,
         });
     }
+}
+
+/// The address whose history gets a merged message for these queues. A message comes once for each paging address that it has
+/// reached by a wildcard, and only one of these copies may count.
+fn history_address(
+    state: &State,
+    message: &Message,
+    (queues, is_paged): (&[QueueId], bool),
+) -> Option<AddressId> {
+    let address = state.addresses.named(address_of(message))?;
+    let id = address.record.id;
+    let is_own = |queue: &QueueId| {
+        state
+            .queues
+            .get(*queue)
+            .is_some_and(|it| it.address_id() == id)
+    };
+    (queues.iter().any(is_own) || !is_paged && address.queues.is_empty()).then_some(id)
 }

@@ -2,12 +2,13 @@
 //! Histories when the brokers of a pair differ: in their format level, or in their content after a split brain.
 
 use hind_engine::storage::Level;
-use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 
 use super::*;
 use crate::scenarios::levels::at_level_2;
 use crate::scenarios::merge::{available, heal};
 use crate::scenarios::pairs::{self, Pair};
+use crate::scenarios::resources::queue;
 
 fn send(pair: &mut Pair, side: usize, numbers: Range<u32>) {
     pair.brokers[side].connect(1, "a");
@@ -102,4 +103,50 @@ fn a_merge_appends_the_unconsumed_messages_of_the_broker_that_yields() {
     pair.pass(5_000);
     assert_eq!(history(&mut pair, 1 - active), merged);
     assert_eq!(events(&mut pair.brokers[1 - active]), []);
+}
+
+#[test]
+fn a_merged_message_enters_the_history_once_whichever_of_its_addresses_pages() {
+    for limits in [[None, None], [Some(2), None], [None, Some(2)], [Some(2); 2]] {
+        let mut pair = Pair::with(|it| {
+            let mut settings = with_history(available(it), ON);
+            for (pattern, limit) in ["q", "*"].into_iter().zip(limits) {
+                let paging = AddressSettingsOverrides {
+                    max_size_messages: Some(limit),
+                    ..AddressSettingsOverrides::default()
+                };
+                let matches = &mut settings.engine.address_settings;
+                matches.insert(pattern, paging).expect("a valid match");
+            }
+            settings
+        });
+        pair.pass(500);
+        pair.brokers[0].connect(1, "a");
+        for (name, address) in [("own", "q"), ("wildcard", "*")] {
+            let subscription = CreateQueue {
+                address: address.into(),
+                routing: Some(Multicast),
+                ..queue(name)
+            };
+            pair.brokers[0].create(1, subscription);
+        }
+        pair.exchange();
+        pair.brokers[0].lose(1);
+        pair.cut();
+        pair.pass(5_000);
+        for (side, first) in [(0, 100), (1, 200)] {
+            pair.brokers[side].connect(1, "a");
+            for number in first..first + 7 {
+                let sent = message("q", &format!("m{number}"));
+                pair.brokers[side].send(1, sent, Some(Multicast));
+            }
+            pair.brokers[side].lose(1);
+        }
+        let active = heal(&mut pair);
+        pair.pass(500);
+        assert_eq!(pair.brokers[active].count("wildcard"), 14, "{limits:?}");
+        let (own, other) = [(100, 200), (200, 100)][active];
+        let merged = counted((own..own + 7).chain(other..other + 7));
+        assert_eq!(history(&mut pair, active), merged, "{limits:?}");
+    }
 }
