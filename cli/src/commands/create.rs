@@ -115,15 +115,10 @@ fn refuse_unsupported(arguments: &Arguments) -> Outcome {
 
 /// Prints notes on options that were written but have no effect yet.
 fn notes(plan: &Plan<'_>) {
-    let arguments = plan.arguments;
-    let later = [(
-        arguments.login.security_manager == LoginCheck::Basic,
-        "the basic security manager",
-    )];
-    for (_, what) in later.iter().filter(|(asked, _)| *asked) {
+    if plan.arguments.login.security_manager == LoginCheck::Basic {
         eprintln!(
-            "Note: {what} is written to the configuration, but this version does not support it yet; `check config` \
-             shows the details."
+            "Note: the basic security manager is written to the configuration, but this version does not support it yet; \
+             `check config` shows the details."
         );
     }
     if plan.default_password {
