@@ -191,11 +191,10 @@ fn a_damaged_file_waits_for_an_absent_backup_that_has_it() {
     pair.brokers[0].send_many(2, "q", 0..15);
     pair.pass(500);
     pair.kill(1);
-    pair.force(0);
+    pair.pass(1_000);
     let primary = &mut pair.brokers[0];
     let page = files(primary)[0];
     primary.pages.get_mut(&page).expect("a file")[300] ^= 1;
-    primary.connect(2, "a");
     primary.consume(2, 1, "q;x-stream-offset=first", None);
     assert_eq!(received(primary), []);
     pair.restart(1);
