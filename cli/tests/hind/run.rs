@@ -238,11 +238,14 @@ fn the_log_speaks_json_when_asked() {
 
 #[test]
 fn a_broken_configuration_does_not_start_and_names_its_lines() {
-    let place = place(&["--journal-retention", "7"]);
+    let place = place(&[]);
+    let broken = "<page-max-concurrent-io>many</page-max-concurrent-io>";
     let text = place.read("i/etc/broker.xml");
+    let text = text.replace("</core>", &format!("{broken}</core>"));
+    place.write("i/etc/broker.xml", &text);
     let line = text
         .lines()
-        .position(|line| line.contains("<journal-retention-directory"))
+        .position(|line| line.contains(broken))
         .expect("a line")
         + 1;
     let done = place.artemis(&["run"]);

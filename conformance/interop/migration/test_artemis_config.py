@@ -25,12 +25,12 @@ def test_an_unsupported_setting_that_would_be_missed_stops_the_start_and_its_lin
     target = broker.instance / "etc" / "broker.xml"
     xml = target.read_text(encoding="utf-8").splitlines()
     before = next(number for number, line in enumerate(xml) if "<paging-directory>" in line)
-    xml.insert(before, "      <journal-retention-directory>data/retention</journal-retention-directory>")
+    xml.insert(before, "      <remoting-incoming-interceptors><class-name>a.Check</class-name></remoting-incoming-interceptors>")
     target.write_text("\n".join(xml), encoding="utf-8")
     ended = subprocess.run([broker.instance / "bin" / "artemis", "run"], capture_output=True, text=True, timeout=30, check=False)
     said = ended.stdout + ended.stderr
     assert ended.returncode == 1, said
-    assert re.search(rf"broker\.xml:{before + 1}\b.*journal-retention-directory.*not supported yet", said), said
+    assert re.search(rf"broker\.xml:{before + 1}\b.*remoting-incoming-interceptors.*refusing to start", said), said
 
 
 @pytest.mark.exclusive
