@@ -107,7 +107,12 @@ def test_a_bridge_keeps_what_a_full_target_refuses(sites):
     bodies = [str(it) for it in range(40)]
     near.send("bq.full", *bodies)
     with far.consumer("bq.full") as consumer:
-        assert sorted(consumer.bodies(40), key=int) == bodies
+        got = consumer.bodies(40)
+    if sorted(got, key=int) != bodies:
+        # A link that is lost may send messages twice. The logs show whether it was.
+        near.broker.print_log(30)
+        far.broker.print_log(30)
+        pytest.fail(f"got {got}; the target has added {far.manage('queue.bq.full', 'getMessagesAdded')}")
     near.await_count("bq.full", 0)
     assert near.count("DLQ") == 0
 
