@@ -13,10 +13,7 @@ pub fn start(text: &str) -> Result<Start, String> {
 
 /// As [`start`], but a whole second stands for its last millisecond.
 pub fn end(text: &str) -> Result<Start, String> {
-    Ok(match start(text)? {
-        Start::Time(time) if time % 1_000 == 0 => Start::Time(time + 999),
-        other => other,
-    })
+    start(text).map(Start::as_end)
 }
 
 fn read(text: &str, zone: &TimeZone) -> Result<Start, String> {

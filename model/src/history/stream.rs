@@ -48,6 +48,15 @@ pub enum Start {
 }
 
 impl Start {
+    /// The position as the end of a range that a user gives: a whole second stands for its last millisecond.
+    #[must_use]
+    pub const fn as_end(self) -> Self {
+        match self {
+            Self::Time(time) if time % 1_000 == 0 => Self::Time(time.saturating_add(999)),
+            other => other,
+        }
+    }
+
     /// Reads `first`, `last`, `next`, `12`, `offset=12`, `timestamp=SECONDS` with up to three decimals, or an age such as `10m`.
     ///
     /// # Errors

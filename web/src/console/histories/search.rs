@@ -45,11 +45,7 @@ pub(super) fn options(selection: &Parameters) -> Result<Vec<(&'static str, Json)
         position(selection.get("from"))?,
         position(selection.get("to"))?,
     );
-    let to = to.map(|to| match to {
-        // The pages show whole seconds.
-        Start::Time(time) if time % 1_000 == 0 => Start::Time(time + 999),
-        other => other,
-    });
+    let to = to.map(Start::as_end);
     let text = |position: Option<Start>| position.map(|it| it.to_string()).into();
     Ok(vec![
         ("from", text(from)),
