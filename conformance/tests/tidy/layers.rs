@@ -42,9 +42,9 @@ fn below(path: &str, pattern: &str) -> bool {
         .all(|want| parts.next().is_some_and(|part| want == "*" || want == part))
 }
 
-fn rule_for<'a>(rules: &'a [Rule], folder: &str) -> Option<&'a Rule> {
-    let exact = rules.iter().find(|rule| rule.place == folder);
-    exact.or_else(|| rules.iter().find(|rule| below(folder, &rule.place)))
+/// Whether `folder` is `pattern` itself. A package in a subfolder may belong to another layer than its parent.
+fn is(folder: &str, pattern: &str) -> bool {
+    below(folder, pattern) && folder.split('/').count() == pattern.split('/').count()
 }
 
 /// The names after `[…dependencies]` headers of a manifest, each with its line number.
@@ -98,7 +98,7 @@ pub fn package_findings(files: &[File]) -> Vec<String> {
     let packages = packages(files);
     let mut findings = Vec::new();
     for (name, folder, manifest) in &packages {
-        let Some(rule) = rule_for(&allowed, folder) else {
+        let Some(rule) = allowed.iter().find(|rule| is(folder, &rule.place)) else {
             findings.push(format!(
                 "{}: package {name} has no row in layers.txt",
                 manifest.path
@@ -115,14 +115,14 @@ pub fn package_findings(files: &[File]) -> Vec<String> {
                 && !rule
                     .words
                     .iter()
-                    .any(|word| word == "all" || below(target, word))
+                    .any(|word| word == "all" || is(target, word))
             {
                 findings.push(format!(
                     "{}:{line}: {folder} may not depend on {target}",
                     manifest.path
                 ));
             }
-            for rule in refused.iter().filter(|rule| below(folder, &rule.place)) {
+            for rule in refused.iter().filter(|rule| is(folder, &rule.place)) {
                 if rule.words.contains(&dependency) {
                     findings.push(format!(
                         "{}:{line}: {folder} is pure and may not use {dependency}",
@@ -278,6 +278,21 @@ mod tests {
         assert_eq!(findings.len(), 2, "{findings:?}");
         assert!(findings[0].contains("engine may not depend on ha"));
         assert!(findings[1].contains("may not use tokio"));
+    }
+
+    #[test]
+    fn a_row_that_allows_a_package_does_not_allow_those_in_its_subfolders() {
+        let files = [
+            File::new("config/instance/Cargo.toml", "name = \"hind-instance\""),
+            File::new(
+                "web/Cargo.toml",
+                "name = \"hind-web\"\n[dependencies]\nhind-instance.workspace = true",
+            ),
+        ];
+        assert_eq!(
+            package_findings(&files),
+            ["web/Cargo.toml:3: web may not depend on config/instance"]
+        );
     }
 
     #[test]

@@ -4,15 +4,15 @@
 use crate::source::Source;
 use crate::tree::{File, live_sources};
 
-const CATALOGUE: &str = "acceptors/logging/src/catalogue/";
+const CATALOGUE: &str = "host/logging/src/catalogue/";
 
 /// The code that defines lines and writes them out.
 const EXEMPT: &[&str] = &[
     CATALOGUE,
-    "acceptors/logging/src/compat.rs",
-    "acceptors/logging/src/line.rs",
-    "acceptors/logging/src/log.rs",
-    "acceptors/logging/src/log/",
+    "host/logging/src/compat.rs",
+    "host/logging/src/line.rs",
+    "host/logging/src/log.rs",
+    "host/logging/src/log/",
 ];
 
 /// The places where live code could log at WARN or ERROR without an entry: by a constructor for embedding programs, by
@@ -93,17 +93,17 @@ mod tests {
     fn an_entry_that_is_never_logged_is_found() {
         let files = [
             File::new(
-                "acceptors/logging/src/catalogue/pair.rs",
+                "host/logging/src/catalogue/pair.rs",
                 "USED = HIND5001, Warn,\nUNUSED = AMQ222091, Warn,\n",
             ),
             File::new(
-                "acceptors/src/a.rs",
+                "host/src/a.rs",
                 "use catalogue::pair;\nfn f() { pair::USED.log(text); }",
             ),
         ];
         assert_eq!(
             unused_entries(&files),
-            ["acceptors/logging/src/catalogue/pair.rs: UNUSED is never logged"]
+            ["host/logging/src/catalogue/pair.rs: UNUSED is never logged"]
         );
     }
 }

@@ -2,7 +2,8 @@
 //! The real host: a whole broker with sockets, files, threads and a clock.
 //!
 //! This crate starts and supervises a broker ([`broker::Broker`]). The parts of that broker are the crates in the folders
-//! beside `src`, which docs/internals/architecture.md lists. Programs name them through the re-exports here.
+//! beside `src` and in `acceptors`, which docs/internals/architecture.md lists.
+//! Programs name them through the re-exports here.
 //!
 //! To embed a broker, use the crate `hind`.
 #![forbid(unsafe_code)]

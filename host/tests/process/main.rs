@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Tests that change or measure the whole process: its limits, allocator, logger and resident memory.
 //!
-//! They start child processes, so they are not in `acceptors/`: until its `exec` a child shares every open file, and with it
+//! They start child processes, so they are not in `host/`: until its `exec` a child shares every open file, and with it
 //! the locks that the tests there expect to be released.
 
 mod descriptors;
