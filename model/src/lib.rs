@@ -16,6 +16,8 @@ pub mod history;
 pub mod id;
 pub mod json;
 pub mod management;
+#[doc(hidden)]
+pub mod measurement;
 pub mod message;
 #[doc(hidden)]
 pub mod ordered;

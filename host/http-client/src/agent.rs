@@ -5,7 +5,7 @@ use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_connections::connector::resolver::Resolver;
+use hind_system::resolver::Resolver;
 use hind_tls::rustls::{ClientConnection, StreamOwned};
 use hind_tls::{Client, Pem};
 use ureq::config::Config;

@@ -6,8 +6,8 @@
 use std::time::Duration;
 use std::{fs, io};
 
-use hind_connections::connector::resolver::Resolver;
 use hind_model::ha::kubernetes::{ApiServer, SERVICE_ACCOUNT};
+use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use serde_json::{Value, json};
 use ureq::http::header::RETRY_AFTER;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_web::status::Histogram;
+use hind_model::measurement::Histogram;
 
 /// The upper bounds of the buckets, in microseconds.
 const BOUNDS: [u64; 17] = [

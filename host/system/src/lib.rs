@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The clock, entropy and memory of the operating system, and the signals and marker files that stop a broker.
+//! The clock, entropy, memory and host names of the operating system, and the signals and marker files that stop a broker.
 #![deny(unsafe_code)]
 
 pub mod allocator;
@@ -13,6 +13,8 @@ pub mod markers;
 pub mod memory;
 #[doc(hidden)]
 pub mod process;
+#[doc(hidden)]
+pub mod resolver;
 #[doc(hidden)]
 pub mod restarts;
 pub mod signals;

@@ -11,7 +11,8 @@ use hind_model::security::rates::Throttling;
 use hind_model::topology::Member;
 
 pub use fault::{Condition, Fault, Severity};
-pub use measurements::{Dropped, Histogram, Measurements, Process};
+pub use hind_model::measurement::{Histogram, Process};
+pub use measurements::{Dropped, Measurements};
 
 /// Supplies the [`Status`]. It answers at once, also on a backup and while a turn or the journal is stuck.
 pub trait Monitor: Send + Sync {

@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-use crate::connector::resolver::Resolver;
 use crate::socket::{Socket, revocation};
+use hind_system::resolver::Resolver;
 
 /// Opens connections as the broker's connectors specify. The default has no connectors, and uses plain TCP.
 #[derive(Clone, Debug, Default)]

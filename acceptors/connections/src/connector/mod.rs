@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Outgoing sockets and name resolution.
+//! Outgoing sockets.
 
 pub mod dialer;
 #[doc(hidden)]
-pub mod resolver;
+pub use hind_system::resolver;

@@ -17,8 +17,8 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::TIMEOUT;
-use crate::connector::resolver::Resolver;
 use crate::socket::canonical;
+use hind_system::resolver::Resolver;
 
 /// The first and the longest pause between attempts to find a peer's listener.
 const RETRY: Duration = Duration::from_millis(50);

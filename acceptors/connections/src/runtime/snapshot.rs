@@ -2,10 +2,10 @@
 //! The node's status at the end of the last turn, for readers that must not wait for the node.
 
 use hind_ha::status::NodeStatus;
+use hind_model::measurement::Histogram;
 use hind_model::time::Instant;
 use hind_system::clock::Clock;
 use hind_system::latencies::Latencies;
-use hind_web::status::Histogram;
 use parking_lot::Mutex;
 
 /// What turns publish. Its lock is held only to copy a value.

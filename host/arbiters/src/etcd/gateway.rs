@@ -5,9 +5,9 @@
 
 use std::time::{Duration, Instant};
 
-use hind_connections::connector::resolver::Resolver;
 use hind_ha::policy::Etcd;
 use hind_http_client::agent as http_agent;
+use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use serde_json::{Value, json};
 

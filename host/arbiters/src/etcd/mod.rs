@@ -15,11 +15,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use hind_connections::connector::resolver::Resolver;
 use hind_ha::arbiter::codec::{register_from_bytes, register_to_bytes};
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::policy::Etcd;
 use hind_http_client::agent as http_agent;
+use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use parking_lot::Mutex;
 use serde_json::{Value, json};

@@ -11,9 +11,9 @@ mod znodes;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use hind_connections::connector::resolver::Resolver;
 use hind_ha::arbiter::Answer;
 use hind_ha::policy::ZooKeeper;
+use hind_system::resolver::Resolver;
 use hind_tls::Pem;
 use tokio::time::timeout;
 use zookeeper_client::{Client, Connector, Error};

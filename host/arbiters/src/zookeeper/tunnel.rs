@@ -13,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_connections::connector::dialer::Dialer;
-use hind_connections::connector::resolver::Resolver;
 use hind_connections::socket::Socket;
 use hind_system::entropy;
+use hind_system::resolver::Resolver;
 use hind_tls::{Client, Pem};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, copy, split};
