@@ -17,6 +17,7 @@ mod properties;
 mod reconnecting;
 mod recorded_broker;
 mod run;
+mod time_limit;
 mod upgrade;
 mod users;
 mod why;

@@ -3,9 +3,9 @@
 
 use crate::program::{Done, Place, run};
 use crate::run::{Running, place};
+use crate::time_limit::TimeLimit;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
@@ -141,7 +141,7 @@ fn a_topic_gives_each_subscriber_a_copy() {
         let mut command = served
             .place
             .command(env!("CARGO_BIN_EXE_hind").as_ref(), &words);
-        consumers.push(command.stdout(Stdio::piped()).spawn().expect("it starts"));
+        consumers.push(command.spawn().expect("it starts"));
     }
     // A late subscriber misses earlier messages, so keep sending until both have theirs.
     let patience = Instant::now() + Duration::from_secs(60);
@@ -252,14 +252,8 @@ fn producer_and_consumer_survive_a_broken_connection_at_every_request() {
                 "--url",
                 &url,
             ];
-            let mut run = served
-                .place
-                .command(env!("CARGO_BIN_EXE_hind").as_ref(), &words);
-            let output = run.output().expect("it starts");
-            assert!(
-                output.status.success(),
-                "{command}, write {cut}: {output:?}"
-            );
+            let done = served.place.hind(&words);
+            assert_eq!(done.status, 0, "{command}, write {cut}: {done:?}");
             breaks += broken.try_iter().count();
         }
         if breaks == 0 {
@@ -291,7 +285,7 @@ fn a_producer_goes_on_with_a_broker_that_was_killed_and_came_back() {
     let mut producer = served
         .place
         .command(env!("CARGO_BIN_EXE_hind").as_ref(), &words);
-    let mut producer = producer.stdout(Stdio::piped()).spawn().expect("it starts");
+    let (mut producer, _limit) = TimeLimit::spawn(&mut producer);
     while !served
         .try_it("browser --destination q --json")
         .out

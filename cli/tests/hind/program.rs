@@ -2,8 +2,10 @@
 //! The `hind` program as its users meet it: started in a folder of its own, judged by what it prints and leaves.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Stdio};
 use tempfile::TempDir;
+
+use crate::time_limit::TimeLimit;
 
 /// A folder that commands run in; gone with the value.
 pub struct Place {
@@ -60,7 +62,9 @@ impl Place {
         command
             .args(words)
             .current_dir(self.folder.path())
-            .stdin(Stdio::null());
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         for name in [
             "ARTEMIS_INSTANCE",
             "ARTEMIS_INSTANCE_ETC",
@@ -76,7 +80,8 @@ impl Place {
 }
 
 pub fn run(mut command: Command) -> Done {
-    let output: Output = command.output().expect("the program starts");
+    let (child, _limit) = TimeLimit::spawn(&mut command);
+    let output = child.wait_with_output().expect("the program ends");
     Done {
         status: output.status.code().unwrap_or(-1),
         out: String::from_utf8_lossy(&output.stdout).into_owned(),

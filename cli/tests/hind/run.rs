@@ -2,6 +2,7 @@
 //! `run`, and the commands that speak to a running broker.
 
 use crate::program::Place;
+use crate::time_limit::TimeLimit;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::process::{Child, ChildStdout, Stdio};
@@ -10,6 +11,7 @@ use std::time::Duration;
 /// A running broker; ended with the value.
 pub struct Running {
     process: Child,
+    _limit: TimeLimit,
     lines: BufReader<ChildStdout>,
     seen: Vec<String>,
     pub port: u16,
@@ -56,13 +58,11 @@ impl Running {
     /// Starts the broker and returns at once. `port` stays 0.
     pub fn spawn(place: &Place, flags: &[&str]) -> Self {
         let mut command = place.command(&place.path("i/bin/artemis"), &[&["run"], flags].concat());
-        let mut process = command
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("the broker starts");
+        let (mut process, _limit) = TimeLimit::spawn(command.stderr(Stdio::inherit()));
         let lines = BufReader::new(process.stdout.take().expect("piped"));
         Self {
             process,
+            _limit,
             lines,
             seen: Vec::new(),
             port: 0,

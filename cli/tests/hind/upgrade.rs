@@ -338,7 +338,7 @@ fn a_running_artemis_is_refused_but_allows_a_dry_run() {
     let class = "org.apache.activemq.artemis.boot.Artemis";
     let words = ["-c", "echo; read line", "java", &instance, class, "run"];
     let mut command = place.command(Path::new("sh"), &words);
-    let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let command = command.stdin(Stdio::piped());
     let mut jvm = command.spawn().expect("a shell");
     let started = jvm.stdout.as_mut().expect("a pipe");
     std::io::Read::read_exact(started, &mut [0]).expect("a line");

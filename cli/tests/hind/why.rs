@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::program::{Done, Place};
+use crate::program::{Done, Place, run};
 use crate::run::{Running, place};
 
 struct Served {
@@ -49,12 +49,9 @@ impl Served {
     /// Runs a remedy as an operator would: pasted into a shell.
     fn paste(&self, remedy: &str) {
         let line = format!(r#"hind() {{ "$0" "$@"; }}; {remedy} --url {}"#, self.url());
-        let mut shell = std::process::Command::new("bash");
-        let done = shell
-            .args(["-c", &line, env!("CARGO_BIN_EXE_hind")])
-            .output();
-        let done = done.expect("bash runs");
-        assert!(done.status.success(), "{remedy}: {done:?}");
+        let words = ["-c", &line, env!("CARGO_BIN_EXE_hind")];
+        let done = run(self.place.command("bash".as_ref(), &words));
+        assert_eq!(done.status, 0, "{remedy}: {done:?}");
     }
 }
 
