@@ -15,7 +15,7 @@ from typing import Any
 
 Json = dict[str, Any]
 ROOT = "workspace"
-UNRELEASED = {"hind-conformance", "hind-ha-model", "hind-test-driver"}
+UNRELEASED = {"hind-conformance", "hind-ha-model", "hind-test-driver", "hind-tidy"}
 ID_FIELDS = {"id", "items", "impls", "fields", "variants", "implementations", "tuple"}
 FLAGS = "-Zunstable-options --output-format=json --document-private-items --document-hidden-items --cap-lints=allow"
 

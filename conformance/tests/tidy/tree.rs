@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The repository as tidy sees it: every file that would be committed, with its text.
+//! The repository as tidy sees it: every tracked file, with its text.
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::LazyLock;
 
 use crate::source::Source;
 
@@ -70,20 +72,24 @@ pub fn live_sources(files: &[File]) -> Vec<&File> {
         .collect()
 }
 
-/// The workspace root: the parent of the folder this package lives in.
+/// The workspace root.
 pub fn root() -> PathBuf {
-    let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    package
-        .parent()
-        .expect("the conformance package lies inside the workspace")
-        .to_path_buf()
+    let mut folders = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    let root = folders.nth(3).expect("conformance/tests/tidy lies in it");
+    root.to_path_buf()
 }
 
-/// Every text file below the root, sorted by path. Files that are not UTF-8 are left out.
+/// Every text file of the repository, sorted by path. Files that are not UTF-8 are left out.
 pub fn files() -> Vec<File> {
+    static PATHS: LazyLock<Vec<PathBuf>> = LazyLock::new(|| paths(&root()));
     let root = root();
-    let mut found = Vec::new();
-    collect(&root, &root, &mut found);
+    let read = |path: &PathBuf| {
+        let text = fs::read_to_string(path).ok()?;
+        let path = relative(&root, path);
+        Some(File { path, text })
+    };
+    let regular = PATHS.iter().filter(|path| !path.is_symlink());
+    let mut found: Vec<File> = regular.filter_map(read).collect();
     found.sort_by(|a, b| a.path.cmp(&b.path));
     assert!(
         found.iter().any(|file| file.path == "Cargo.toml"),
@@ -93,28 +99,44 @@ pub fn files() -> Vec<File> {
     found
 }
 
-fn collect(root: &Path, folder: &Path, found: &mut Vec<File>) {
+/// The files in git's index, so that a user's own files do not count. Outside a clone, all files.
+fn paths(root: &Path) -> Vec<PathBuf> {
+    tracked(root).unwrap_or_else(|| {
+        let mut found = Vec::new();
+        collect(root, &mut found);
+        found
+    })
+}
+
+fn tracked(root: &Path) -> Option<Vec<PathBuf>> {
+    let listed = git(root).args(["ls-files", "-z"]).output().ok()?;
+    let names = String::from_utf8_lossy(&listed.stdout);
+    // A source archive may have been unpacked inside another repository, which lists nothing here.
+    let is_clone = listed.status.success() && !names.is_empty();
+    let paths = names.split_terminator('\0').map(|name| root.join(name));
+    is_clone.then(|| paths.collect())
+}
+
+fn git(folder: &Path) -> Command {
+    let mut git = Command::new("git");
+    // A hook sets these, and they would override the folder.
+    git.env_remove("GIT_DIR").env_remove("GIT_INDEX_FILE");
+    git.current_dir(folder);
+    git
+}
+
+fn collect(folder: &Path, found: &mut Vec<PathBuf>) {
     let entries =
         fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
     for entry in entries {
-        let path = entry
-            .expect("a folder that was just opened can be listed")
-            .path();
-        let name = path
-            .file_name()
-            .and_then(|name| name.to_str())
-            .unwrap_or_default()
-            .to_owned();
-        if path.is_symlink() || NOT_SOURCES.contains(&name.as_str()) {
+        let entry = entry.expect("a folder that was just opened can be listed");
+        if NOT_SOURCES.iter().any(|name| entry.file_name() == *name) {
             continue;
         }
-        if path.is_dir() {
-            collect(root, &path, found);
-        } else if let Ok(text) = fs::read_to_string(&path) {
-            found.push(File {
-                path: relative(root, &path),
-                text,
-            });
+        if entry.file_type().is_ok_and(|it| it.is_dir()) {
+            collect(&entry.path(), found);
+        } else {
+            found.push(entry.path());
         }
     }
 }
@@ -159,6 +181,29 @@ pub fn report(findings: &[String], advice: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_that_git_does_not_track_is_left_out_of_a_clone() {
+        let name = format!("untracked-{}", std::process::id());
+        let folder = std::env::temp_dir().join(name);
+        fs::create_dir_all(&folder).expect("a folder");
+        for name in ["Cargo.toml", "saved.log"] {
+            fs::write(folder.join(name), "").expect("written");
+        }
+        let in_archive = paths(&folder).len();
+        let succeeds = |words: &[&str]| {
+            let done = git(&folder).args(words).output();
+            done.is_ok_and(|it| it.status.success())
+        };
+        let has_git = succeeds(&["init"]) && succeeds(&["add", "Cargo.toml"]);
+        let in_clone = paths(&folder);
+        fs::remove_dir_all(&folder).expect("removed");
+        assert_eq!(in_archive, 2);
+        // The tests need only a Rust toolchain.
+        if has_git {
+            assert_eq!(in_clone, [folder.join("Cargo.toml")]);
+        }
+    }
 
     #[test]
     fn an_indented_line_continues_the_row_above() {
