@@ -22,6 +22,7 @@ class Stomp(RawStomp):
 
     def __init__(self, port: int) -> None:
         super().__init__(port, SECONDS)
+        self.port = port
         self.connect()
         self.messages: list[tuple[dict[str, str], bytes]] = []
         self.answers = ""
@@ -89,6 +90,16 @@ class Stomp(RawStomp):
         self.send(b"".join(encode("SEND", *headers, body=body.encode()) for body in bodies))
         self.send(encode("COMMIT", "transaction:t", "receipt:commit"))
         return bodies
+
+    def read_stream(self, stream: str, count: int) -> list[dict[str, str]]:
+        """Reads and acknowledges some messages of a stream on a connection of its own. Returns their headers."""
+        with Stomp(self.port) as reader:
+            reader.subscribe(stream)
+            taken = [reader.message()[0] for _ in range(count)]
+            for headers in taken:
+                reader.command("ACK", {"id": headers["ack"]})
+            reader.command("UNSUBSCRIBE", {"id": stream})
+        return taken
 
     def take_all(self, address: str, queue: str) -> list[str]:
         """Consumes the messages that a subscription holds now."""

@@ -44,6 +44,11 @@ class Instance(Broker):
     def port(self, name: str = "") -> int:
         return int(super().port("core"))
 
+    def keep_histories(self) -> None:
+        """Adds the address settings of history.xml. Call it before the start."""
+        xml = self.configure("") if self.configure else ""
+        self.configure = lambda _: xml.replace("<address-settings>", "<address-settings>" + (GOLDEN / "history.xml").read_text())
+
     def command(self, *words: str) -> str:
         return subprocess.run([self.instance / "bin" / "artemis", *words], check=True, capture_output=True, text=True, timeout=60).stdout
 
@@ -527,18 +532,8 @@ def write_history(program: Path, folder: Path) -> None:
         messages = [{"x-stream-offset": str(offset), "body": body} for offset, body in enumerate(bodies)]
         writer.steps.append({"stomp": stream, "expect": messages[first:]})
 
-    def take(stream: str, count: int) -> list[dict[str, str]]:
-        with Stomp(broker.port()) as reader:
-            reader.subscribe(stream)
-            taken = [reader.message()[0] for _ in range(count)]
-            for headers in taken:
-                reader.command("ACK", {"id": headers["ack"]})
-            reader.command("UNSUBSCRIBE", {"id": stream})
-        return taken
-
     broker = Instance(program, free_offset())
-    xml = broker.configure("") if broker.configure else ""
-    broker.configure = lambda _: xml.replace("<address-settings>", "<address-settings>" + (GOLDEN / "history.xml").read_text())
+    broker.keep_histories()
     with broker:
         writer = Writer(broker)
         kept, trimmed = ([f"{name} {number:02} " + "." * 40 for number in range(count)] for name, count in [("kept", 24), ("trimmed", 40)])
@@ -551,10 +546,10 @@ def write_history(program: Path, folder: Path) -> None:
         for body in ["large " * 500, "small"]:
             writer.stomp.put("history.large", body, {"destination-type": "MULTICAST"})
         for consumer in ["billing", "removed"]:
-            take(f"history.kept;x-stream-offset=first;x-stream-consumer={consumer}", 5)
+            writer.stomp.read_stream(f"history.kept;x-stream-offset=first;x-stream-consumer={consumer}", 5)
         assert writer.manage("broker", "removeStoredOffset", "history.kept", "removed")
         # Only the broker knows where its pages begin.
-        oldest = int(take("history.trimmed;x-stream-offset=first", 1)[0]["x-stream-offset"])
+        oldest = int(writer.stomp.read_stream("history.trimmed;x-stream-offset=first", 1)[0]["x-stream-offset"])
         assert oldest > 0
         broker.kill9()
         broker.save(folder / "history")

@@ -14,11 +14,15 @@ use crate::run::Running;
 /// The messages of `history.kept`.
 const KEPT: u64 = 24;
 
-fn with_histories() -> Place {
-    let place = instance(&golden().join("level-3/history"), "", 0);
+pub(super) fn keep_histories(place: &Place) {
     let settings = format!("<address-settings>{}", read(&golden().join("history.xml")));
     let xml = read(&place.path("i/etc/broker.xml")).replace("<address-settings>", &settings);
     place.write("i/etc/broker.xml", &xml);
+}
+
+fn with_histories() -> Place {
+    let place = instance(&golden().join("level-3/history"), "", 0);
+    keep_histories(&place);
     place
 }
 

@@ -8,12 +8,14 @@ mod history;
 mod import;
 mod mqtt;
 mod pattern;
+mod release;
 mod stomp;
 
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -126,6 +128,18 @@ fn consume_by_core(place: &Place, port: u16, queue: &str, count: usize) -> Value
     messages.map(|message| message.expect("JSON")).collect()
 }
 
+/// The result of a request. With `awaited`, the request is repeated until the result matches that pattern, for up to a minute.
+fn manage(stomp: &mut Stomp, request: &Value, awaited: Option<&Value>) -> Value {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    loop {
+        let found = stomp.manage(text(&request[0]), text(&request[1]), &request[2]);
+        if awaited.is_none_or(|it| pattern::matches(it, &found)) || Instant::now() > deadline {
+            return found;
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+}
+
 /// Carries out the steps of an expectations file against the broker on `port`.
 fn check(file: &Path, place: &Place, port: u16) {
     let expectations = expectations(file);
@@ -138,7 +152,7 @@ fn check(file: &Path, place: &Place, port: u16) {
         let expected = &step["expect"];
         let count = || list(expected).len();
         let found = if let Some(request) = step.get("manage") {
-            stomp.manage(text(&request[0]), text(&request[1]), &request[2])
+            manage(&mut stomp, request, step.get("await").map(|_| expected))
         } else if let Some(headers) = step.get("send") {
             stomp.send(headers, text(&step["body"]));
             continue;

@@ -43,12 +43,15 @@ impl Stomp {
 
     /// The result of a management operation, which must succeed.
     pub fn manage(&mut self, resource: &str, operation: &str, parameters: &Value) -> Value {
+        // A cluster would spread the replies over all queues of one name.
+        let broker = self.socket.get_ref().peer_addr().expect("connected");
+        let replies = format!("results.{}", broker.port());
         if !std::mem::replace(&mut self.has_reply_queue, true) {
-            self.subscribe("results");
+            self.subscribe(&replies);
         }
         let headers = json!({
             "destination": "activemq.management",
-            "reply-to": "results",
+            "reply-to": replies,
             "_AMQ_ResourceName": resource,
             "_AMQ_OperationName": operation,
         });
