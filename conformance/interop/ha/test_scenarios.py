@@ -50,18 +50,25 @@ def suited(pair, full=False):
             if (full or not it.long) and not it.part and (it.shared or pair != "shared-store") and (pair in ARBITERS or not it.arbitrated)]
 
 
-# Step of CI → its usual seconds, set-up, and scenarios by their whilePassive. `None` is what `create` writes.
+STOMP = ["stomp"]
+# Step of CI → its set-up, and scenarios by their whilePassive. `None` is what `create` writes.
+#
+# What the brokers do does not depend on the protocol, so most scenarios have one client. All clients meet each way in which a client
+# finds the next broker: past a closed port and by a redirect, after a stop and after a kill, and after a time without any broker.
+# .ci/long runs every scenario with all clients and both values.
 CI = {
-    "restarts and kills": (400, Setup(), {"closed": ["rolling-restart", "wrong-stop-b-first", "kill-passive", "kill-both"],
-                                          "redirect": ["full-stop", "wrong-stop-a-first", "kill-active"]}),
-    "network faults": (390, Setup(), {"closed": ["suspend", "cut-to-a", "cut", "acceptor-stopped"],
-                                      "redirect": ["cut-to-b", "failback"], None: ["join"]}),
-    "the other whilePassive": (60, Setup(protocols=["stomp"]), {"closed": ["full-stop", "kill-active"],
-                                                                "redirect": ["wrong-stop-b-first", "kill-passive", "cut"]}),
-    "shared store": (380, Setup("shared-store"), {"closed": suited("shared-store")[::2], "redirect": suited("shared-store")[1::2]}),
-    "witness": (70, Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active"], "redirect": ["isolated-active"]}),
-    "voting cluster": (70, Setup("cluster", PYTHON_PROTOCOLS), {"closed": ["isolated-active"], "redirect": ["arbiter-lacks-one"]}),
-    "OpenWire": (70, Setup(protocols=["openwire"]), {None: ["rolling-restart", "cut"], "redirect": ["wrong-stop-b-first", "kill-active"]}),
+    "all clients, closed ports": (Setup(), {"closed": ["rolling-restart", "wrong-stop-b-first"]}),
+    "all clients, redirects": (Setup(), {"redirect": ["kill-active"]}),
+    "all clients, shared store": (Setup("shared-store"), {"closed": ["kill-active"]}),
+    "Core without its acceptor": (Setup(protocols=[*STOMP, "core"]), {"closed": ["acceptor-stopped"]}),
+    "restarts and kills": (Setup(protocols=STOMP), {"closed": ["full-stop", "kill-active", "kill-passive", "kill-both"],
+                                                    "redirect": ["full-stop", "wrong-stop-a-first", "wrong-stop-b-first", "kill-passive"]}),
+    "network faults": (Setup(protocols=STOMP), {"closed": ["suspend", "cut-to-a", "cut"], "redirect": ["cut-to-b", "cut", "failback"],
+                                                None: ["join"]}),
+    "shared store": (Setup("shared-store", STOMP), {"closed": suited("shared-store")[::2], "redirect": suited("shared-store")[1::2]}),
+    "witness": (Setup("witness", PYTHON_PROTOCOLS), {"closed": ["kill-active"], "redirect": ["isolated-active"]}),
+    "voting cluster": (Setup("cluster", PYTHON_PROTOCOLS), {"closed": ["isolated-active"], "redirect": ["arbiter-lacks-one"]}),
+    "OpenWire": (Setup(protocols=["openwire"]), {None: ["rolling-restart", "cut"], "redirect": ["wrong-stop-b-first", "kill-active"]}),
 }
 
 
@@ -73,11 +80,11 @@ def pytest_generate_tests(metafunc):
         for given, known in [([setup.pair], ["replicated", "shared-store", *ARBITERS]), (option("--scenario"), SCENARIOS),
                              (setup.protocols, [*PYTHON_PROTOCOLS, *JMS_PROTOCOLS])]:
             assert set(given) <= set(known), f"{', '.join(given)}: choose from {', '.join(known)}"
-        steps = {setup.pair: (0, setup, {None: option("--scenario") or suited(setup.pair, option("--full"))})}
+        steps = {setup.pair: (setup, {None: option("--scenario") or suited(setup.pair, option("--full"))})}
     metafunc.parametrize(("setup", "scenario"), [
         pytest.param(setup, SCENARIOS[name], id=f"{step}: {name}, run {number}",
-                     marks=[pytest.mark.step(step, seconds=seconds), pytest.mark.needs(*needs(setup)), pytest.mark.while_passive(value)])
-        for step, (seconds, setup, by_value) in steps.items() for value, names in by_value.items() for name in names
+                     marks=[pytest.mark.step(step), pytest.mark.needs(*needs(setup)), pytest.mark.while_passive(value)])
+        for step, (setup, by_value) in steps.items() for value, names in by_value.items() for name in names
         for number in range(1, option("--runs") + 1)])
 
 
