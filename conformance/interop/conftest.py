@@ -15,7 +15,10 @@ import pytest
 
 from support import steps
 from support.broker import RESERVED, Broker
+from support.left_out import leave_out
 from support.mosquitto import Mosquitto
+from support.paths import INTEROP
+from upgrade.journal import format_level
 
 # paho-mqtt uses select(), which fails for descriptors from 1024 on; its connections then time out without a reason.
 DESCRIPTORS_MAX = 512
@@ -58,9 +61,14 @@ def pytest_configure():
 def is_selected(item, config):
     if config.getoption("--against") != "hind" and item.get_closest_marker("hind_only"):
         return False
-    if not all(config.getoption(mark.args[0]) for mark in item.iter_markers("given")):
-        return False
     return config.getoption("--step") in (None, steps.name_of(item))
+
+
+def lacks_level(item):
+    mark, previous = item.get_closest_marker("previous_level"), item.config.getoption("--previous-hind")
+    if mark and previous and format_level(previous) != mark.args[0]:
+        return f"--previous-hind of format level {mark.args[0]}"
+    return None
 
 
 def pytest_generate_tests(metafunc):
@@ -71,6 +79,7 @@ def pytest_generate_tests(metafunc):
 def pytest_collection_modifyitems(config, items):
     config.hook.pytest_deselected(items=[item for item in items if not is_selected(item, config)])
     items[:] = [item for item in items if is_selected(item, config)]
+    leave_out(config, items, lacks_level)
 
 
 def pytest_collection_finish(session):
@@ -109,6 +118,8 @@ def artemis(request):
     launcher = request.config.getoption("--artemis")
     if not launcher or not Path(launcher).is_file():
         pytest.skip("--artemis names no Artemis")
+    # Its scripts run this in place of `java`.
+    os.environ["JAVACMD"] = str(INTEROP / "support" / "short-lived-java")
     return Path(launcher).resolve()
 
 

@@ -10,6 +10,8 @@ from typing import NoReturn
 
 import pytest
 
+from support.left_out import leave_out
+
 REPOSITORY = Path(__file__).resolve().parents[2]
 
 
@@ -24,7 +26,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if not config.getoption("--long"):
-        items[:] = [item for item in items if not item.get_closest_marker("long")]
+        leave_out(config, items, lambda item: "--long" if item.get_closest_marker("long") else None)
 
 
 def cannot_run(reason: str) -> NoReturn:

@@ -15,6 +15,8 @@ from support.broker import ACTIVE, Broker, wait_until
 from support.raw_stomp import RawStomp
 from support.replicated_pair import use_program
 
+pytestmark = pytest.mark.given("--portable")
+
 MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
 QEMU = "qemu-aarch64-static"
 PAGING = """<address-settings><address-setting match="paged"><max-size-messages>3</max-size-messages>

@@ -4,6 +4,7 @@
 import queue
 import uuid
 from contextlib import ExitStack, closing, suppress
+from pathlib import Path
 
 import pytest
 from paho.mqtt.client import CallbackAPIVersion, MQTTv5
@@ -17,6 +18,7 @@ from support.broker import PASSWORD, USER, Broker, address_setting, changes, fre
 from support.paho import Mqtt
 from support.qpid_proton import Capability
 from support.stomp_py import Client, text
+from upgrade.journal import format_level
 
 SECONDS = 30
 LARGE = 300_000
@@ -162,14 +164,16 @@ def test_large_messages_are_redistributed_in_order_among_small_ones(ends, name):
         assert [bodies.index(consumer.message(SECONDS).body) for _ in bodies] == [0, 1, 2, 3, 4, 5, 6]
 
 
-def test_an_mqtt_session_stays_on_its_node(ends):
+def test_an_mqtt_session_moves_only_between_hinds_of_level_3(brokers, ends, pytestconfig):
+    previous = pytestconfig.getoption("--previous-hind")
+    moves = bool(previous) and Path(brokers[0].program) == Path(previous).resolve() and format_level(previous) >= 3
     client_id, presence = uuid.uuid4().hex, []
     for broker, other in [ends, ends[::-1]]:
         with Mqtt(broker.port("mqtt"), client_id, clean=False, session=60) as client:
             presence.append(client.present)
         # The notification of a session carries no time, so a late one would close the client's next connection.
         await_notifications(broker, other)
-    assert presence == [False, False]
+    assert presence == [False, moves]
 
 
 def test_an_mqtt_wildcard_subscriber_gets_the_topic_and_the_properties(ends):

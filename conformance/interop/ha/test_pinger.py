@@ -21,7 +21,8 @@ from ha.programs import Programs
 from ha.run import SHORT
 from support.broker import changes, core_settings, wait_until
 
-pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip"), pytest.mark.step(seconds=190)]
+pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip")]
+FIRST_RELEASE = [pytest.mark.given("--previous-hind"), pytest.mark.previous_level(1)]
 
 SECONDS = 60
 GATEWAY = "witness"
@@ -212,8 +213,8 @@ def test_primary_paused(lab):
 
 @pytest.mark.parametrize(("policy", "previous"), [
     pytest.param("safe", "", id="explicit policy"),
-    pytest.param(None, "a", id="primary of 0.1.0", marks=pytest.mark.given("--previous-hind")),
-    pytest.param(None, "b", id="backup of 0.1.0", marks=pytest.mark.given("--previous-hind")),
+    pytest.param(None, "a", id="primary of 0.1.0", marks=FIRST_RELEASE),
+    pytest.param(None, "b", id="backup of 0.1.0", marks=FIRST_RELEASE),
 ])
 def test_stays_safe(lab, policy, previous):
     """The primary continues after a cut link, and the backup never takes over."""

@@ -9,8 +9,6 @@ from support import qpid_proton
 from support.broker import Broker, address_setting, changes
 from support.stomp_py import text
 
-pytestmark = pytest.mark.step(seconds=60)
-
 LARGE = "0123456789" * 50_001
 IDLE = '<property key="addressReceiverIdleTimeout" value="100"/><property key="queueReceiverIdleTimeout" value="100"/>'
 POLICIES = f"""
@@ -109,9 +107,7 @@ def test_a_bridge_keeps_what_a_full_target_refuses(sites):
     with far.consumer("bq.full") as consumer:
         got = consumer.bodies(40)
     if sorted(got, key=int) != bodies:
-        # A link that is lost may send messages twice. The logs show whether it was.
-        near.broker.print_log(30)
-        far.broker.print_log(30)
+        # A link that is lost may send messages twice. The kept logs show whether it was.
         pytest.fail(f"got {got}; the target has added {far.manage('queue.bq.full', 'getMessagesAdded')}")
     near.await_count("bq.full", 0)
     assert near.count("DLQ") == 0

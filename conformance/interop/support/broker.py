@@ -32,6 +32,8 @@ ACTIVE = "AMQ221007"
 WEB_STARTED = "AMQ241001"
 DEATH_SIGNAL = 1  # prctl's PR_SET_PDEATHSIG
 RESERVED: list[socket.socket] = []
+# The log of each broker, with its content once the file is removed. `failure_logs` keeps them if the test fails.
+LOGS: dict[Path, bytes] = {}
 
 T = TypeVar("T")
 # A change of broker.xml: takes its text and returns the new one.
@@ -135,6 +137,7 @@ class Broker:
         self.home = home or Path(tempfile.mkdtemp(prefix="hind-interop."))
         self.instance = self.home / "instance"
         self.log = self.home / "broker.log"
+        LOGS[self.log] = b""
         self.offset = free_offset() if offset is None else offset
         self.log_start = 0
         self.process: Any = None  # a `Popen` from the first launch on
@@ -196,6 +199,7 @@ class Broker:
         if self.keep:
             print(f"the instance is kept in {self.home}")
         else:
+            LOGS[self.log] = self.log.read_bytes() if self.log.exists() else b""
             shutil.rmtree(self.home, ignore_errors=True)
 
     def snapshot(self) -> None:

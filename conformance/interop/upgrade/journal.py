@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads the format level and the records of a data directory, as engine/src/storage/FORMAT.md describes them."""
 
+import functools
 import re
 import struct
+import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+
+from support.broker import Broker
 
 LAST_KIND_OF_LEVEL_2 = 36
 # The reserved XID of a part at level 2: the commit, then the part's index and what it decides.
@@ -14,6 +18,17 @@ PART_OF_LEVEL_2 = re.compile(rb"DNIH\x41\0\0\0(.{16})\0{49}\x05\0\0\0.{4}(.)", r
 def stated_level(data: Path) -> int:
     manifest = data / "journal" / "journal.manifest"
     return int.from_bytes(manifest.read_bytes()[8:12], "little") if manifest.exists() else 1
+
+
+@functools.cache
+def format_level(program: str) -> int:
+    """The highest level that a program writes."""
+    printed = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=60, check=False).stdout
+    if level := re.search(r"format level (\d+)", printed):
+        return int(level[1])
+    # Releases before 0.3.0 do not print it, but write it from the start.
+    with Broker(program, ["--no-autotune"]) as broker:
+        return stated_level(broker.instance / "data")
 
 
 def segments(data: Path) -> Iterator[bytes]:
