@@ -1,8 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
-# Runs named steps, alone or side by side, and reports their results. Sourced by `run` and `long`.
+# Runs named steps, and reports their results. Sourced by `run` and `long`.
 
 : "${CI:=}" "${HIND_CI_ONLY:=}"
+cache="${HIND_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/hind-ci}"
+# The output of each failed step and the logs of each failed test stay here. The ten newest runs are kept.
+logs="$cache/logs/$(date +%Y%m%d-%H%M%S)"
+mkdir -p "$logs"
+printf '%s\0' "$cache"/logs/* | head -z -n -10 | xargs -0 rm -rf
+export HIND_FAILURE_LOGS="$logs/tests"
 scratch="$(mktemp -d "${TMPDIR:-/tmp}/hind-ci.XXXXXX")"
 trap 'rm -rf "$scratch"' EXIT
 # One line for each finished step: result, seconds, CPU seconds, name.
@@ -46,7 +52,9 @@ required() {
         printf '\n=== %s\n' "$name"
         cat "$log"
         printf -- '--- %s: %s in %d s (exit status %d)\n' "$name" "$result" "$seconds" "$status"
+        grep '^left out: ' "$log" >>"$scratch/left-out" || true
         if [[ $result == FAILED ]]; then
+            cp "$log" "$logs/${name//[^[:alnum:]._]/-}.txt"
             failure_excerpt "$name" "$log" >>"$scratch/failures"
             failure_line "$name" "$log" >>"$scratch/failure-lines"
         fi
@@ -54,15 +62,11 @@ required() {
     } 9>>"$results"
 }
 
-# step NAME COMMAND…: the same for a step that HIND_CI_ONLY may leave out.
-step() {
-    if [[ $1 == *"$HIND_CI_ONLY"* ]]; then required "$@"; fi
-}
+is_selected() { [[ $1 == *"$HIND_CI_ONLY"* ]]; }
 
-# pooled SLOTS NAME COMMAND…: starts a step in the background as soon as this shell runs fewer than SLOTS of them.
-pooled() {
-    while (($(jobs -pr | wc -l) >= $1)); do wait -n || true; done
-    step "${@:2}" &
+# step NAME COMMAND…: the same as `required` for a step that HIND_CI_ONLY may leave out.
+step() {
+    if is_selected "$1"; then required "$@"; fi
 }
 
 # skip REASON: ends a step that cannot run here.
@@ -85,15 +89,21 @@ within() { timeout --kill-after=20 "$@"; }
 # at_idle_priority COMMAND…: runs on the CPU time that the suites leave. Linux divides CPU time among sessions first and
 # each broker has its own, so `nice` alone would still take half of it.
 at_idle_priority() {
-    setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' idle timeout --kill-after=20 3600 "$@"
+    setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' idle timeout --kill-after=20 5000 "$@"
 }
 
-# Prints the table of steps and an excerpt of each failure; fails if a step failed or none ran.
+# Prints the tests that were left out, the slowest steps and an excerpt of each failure; fails if a step failed or none ran.
 summary() {
-    printf '\n=== steps: result, seconds, CPU seconds\n'
-    sort -k2,2rn "$results"
+    if [[ -s $scratch/left-out ]]; then
+        printf '\n=== tests that were left out\n'
+        sort -u "$scratch/left-out" | cut -d ' ' -f 3-
+    fi
+    sort -k2,2rn "$results" >"$logs/steps.txt"
+    printf '\n=== the ten slowest steps: result, seconds, CPU seconds\n'
+    head "$logs/steps.txt"
+    if grep -q '^skipped ' "$results"; then printf '\n=== skipped steps\n%s\n' "$(grep '^skipped ' "$results" | cut -d ' ' -f 4-)"; fi
     if [[ -f $scratch/failures ]]; then cat "$scratch/failures"; fi
-    printf '\n=== %d s in all\n' "$SECONDS"
+    printf '\n=== %d s in all; the times of all steps and the logs of failures are in %s\n' "$SECONDS" "$logs"
     # Last, because a CI service may show only the end of the output.
     if [[ -f $scratch/failure-lines ]]; then cat "$scratch/failure-lines"; fi
     awk '{ count[$1]++ }

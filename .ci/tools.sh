@@ -7,13 +7,18 @@
 # shellcheck source=.ci/steps.sh
 source .ci/steps.sh
 
-cache="${HIND_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/hind-ci}"
-mkdir -p "$cache"
+# The releases that the current program must pair with, and whose data and Rust items it must share: 0.1.0, 0.2.0 and 0.3.0.
+# shellcheck disable=SC2034 # `run` and `long` read it
+releases=(e7fb4b4 f18f6152 ca94e426)
 python="$cache/venv/bin/python"
+# The command inside which pytest runs.
+wrapper=()
 artemis_version=2.44.0
 artemis="$cache/artemis/apache-artemis-$artemis_version/bin/artemis"
 
-export CARGO_TERM_COLOR=never PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+export CARGO_TERM_COLOR=never PYTHONPYCACHEPREFIX="$scratch/bytecode" MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" PIP_DISABLE_PIP_VERSION_CHECK=1
+# Each of several hundred Python processes would compile its modules again.
+unset PYTHONDONTWRITEBYTECODE
 export NODE_PATH="$cache/node/node_modules" HIND_INTEROP_TARGET_DIR="$cache/interop-target" PATH="$PATH:/usr/sbin:$cache/rabbitmq/prefix/lib/rabbitmq/sbin"
 
 # cached NAME KEY COMMAND…: fills the cache's folder NAME by `COMMAND… FOLDER`, unless it was filled with the same KEY.
@@ -75,21 +80,37 @@ unpack_artemis() {
 }
 
 # Maven's local repository is not safe for concurrent downloads, so everything is fetched before the suites start.
-install_java() {
-    local profile
-    needs java mvn "$python"
-    cached artemis "$artemis_version" unpack_artemis org.apache.activemq "$artemis_version"
+fetch_java_libraries() {
+    local profile project
     # jakarta is Artemis's client 2.57, which the HA suites use too.
     for profile in old jakarta hornetq qpid-jakarta matrix; do
         maven --file conformance/interop/protocols/jms/pom.xml --activate-profiles "$profile" dependency:resolve
     done
-    maven --file conformance/interop/arbiters/pom.xml dependency:resolve
-    maven --file conformance/interop/bodies/pom.xml dependency:resolve
-    maven --file conformance/interop/tracing/pom.xml dependency:resolve
-    maven --file conformance/interop/web/pom.xml dependency:resolve
+    for project in arbiters bodies tracing web; do maven --file "conformance/interop/$project/pom.xml" dependency:resolve; done
+}
+
+install_java() {
+    needs java mvn "$python"
+    cached artemis "$artemis_version" unpack_artemis org.apache.activemq "$artemis_version"
+    cached java-libraries "$(cat conformance/interop/{protocols/jms,*}/pom.xml | cksum && ls -d ~/.m2)" fetch_java_libraries
     # The HA suites run side by side and share these classes.
     (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')
 }
+
+needs_commit() { git cat-file -e "$1^{commit}" 2>/dev/null || skip "this clone lacks the commit $1; run git fetch --unshallow"; }
+
+# build_release COMMIT FOLDER: builds that commit's program, unoptimised, as FOLDER/hind.
+build_release() {
+    local source="$scratch/source-$1"
+    needs_commit "$1"
+    mkdir "$source"
+    git archive "$1" | tar -x -C "$source"
+    (cd "$source" && CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --quiet --locked --bin hind)
+    mv "$source/target/debug/hind" "$2"
+    rm -rf "$source"
+}
+
+install_release() { cached "release-$1" "$1" build_release "$1"; }
 
 conda_packages=(kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm=4.2 docker-compose=5)
 
@@ -125,10 +146,16 @@ install_packaging() {
     cached kubernetes "${conda_packages[*]}" make_conda_prefix "${conda_packages[@]}"
 }
 
+# run_pytest ARGUMENT…: tests the program in $hind. All tests together may take $suite_seconds, and each one $test_seconds if that is set.
+run_pytest() {
+    needs "$python"
+    within "${suite_seconds:-1200}" "${wrapper[@]}" "$python" -m pytest --hind="${hind:?}" --artemis="$artemis" \
+        ${test_seconds:+--timeout="$test_seconds"} "$@"
+}
+
 # packaging_tests ARGUMENT…: pytest, with the tools that build and run the packages.
 packaging_tests() {
-    needs "$python"
-    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" within 1200 "$python" -m pytest "$@" --hind="${hind:?}" --artemis="$artemis"
+    PATH="$PATH:$cache/packagers/bin:$cache/kubernetes/prefix/bin" run_pytest "$@"
 }
 
 install_tools() {
@@ -141,11 +168,8 @@ install_tools() {
     required "install: mdBook" install_mdbook
 }
 
-# interop PATH OPTION…: runs a file or folder of conformance/interop against the program in $hind, within $suite_seconds.
-interop() {
-    needs "$python"
-    within "${suite_seconds:-900}" "$python" -m pytest "$(cd conformance/interop && realpath "$1")" --hind="${hind:?}" --artemis="$artemis" "${@:2}"
-}
+# interop PATH OPTION…: runs a file or folder of conformance/interop.
+interop() { run_pytest "$(cd conformance/interop && realpath "$1")" "${@:2}"; }
 
 # The first seed of each kind of simulation beside the plain one; docs/internals/contributing.md lists the kinds.
 seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12000000 13000000 14000000 15000000 16000000

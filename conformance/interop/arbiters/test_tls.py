@@ -11,7 +11,7 @@ from arbiters.services import Locked, locked, manager, zookeeper_class_path
 from support.broker import Broker, wait_until
 from support.servers import Server, free_port
 
-pytestmark = [pytest.mark.needs("openssl"), pytest.mark.hind_only, pytest.mark.step(seconds=25)]
+pytestmark = [pytest.mark.needs("openssl"), pytest.mark.hind_only]
 
 SECONDS = 30
 SECRET = "store-secret"

@@ -15,7 +15,7 @@ from support.broker import PASSWORD, USER, address_setting
 from support.manual import Terminal, examples, filled
 from support.maven import class_path
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 DERBY = Path(__file__).with_name("pom.xml")
 

@@ -11,7 +11,7 @@ from bodies import check, routes
 from bodies.clients import RECEIVERS, TOPIC
 from bodies.samples import samples
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=60)]
+pytestmark = pytest.mark.hind_only
 
 
 @pytest.mark.parametrize("route", routes.ROUTES.values(), ids=routes.ROUTES)

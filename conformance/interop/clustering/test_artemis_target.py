@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Hind joins an Artemis node that has the default cluster credentials, and scales down to it."""
 
-import pytest
 
 from clustering.members import MEMBER, queues, scale_down, wait, without_credentials
 from support.broker import Broker, address_setting, changes, core_settings, free_offsets
 from support.jolokia import Managed
 from support.stomp_py import Client
-
-pytestmark = pytest.mark.step(seconds=30)
 
 
 def test_a_scale_down_leaves_out_a_queue_that_artemis_may_drop(artemis, start_broker):

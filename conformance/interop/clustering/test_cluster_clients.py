@@ -13,7 +13,7 @@ from clustering.members import MEMBER
 from clustering.protocols import AUTO, SECONDS, Jms, Mqtt, Protocol, Receive, Stomp
 from support.broker import Broker, address_setting, free_offsets, wait_until
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 PROTOCOLS = [*Jms.FACTORIES, "stomp", "mqtt"]
 DELAY_MS, LIFE_MS = 200, 600_000

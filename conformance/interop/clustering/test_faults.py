@@ -39,14 +39,14 @@ def judge(site):
 
 
 @pytest.mark.needs("mvn", "java")
-@pytest.mark.step("three pairs", seconds=210)
+@pytest.mark.step("three pairs")
 def test_three_pairs_through_restarts_kills_and_partitions(site, hind):
     ThreePairs(site, hind).play(["core"])
     copied = judge(site)
     assert not copied, f"forwarded twice: {copied[:50]}"
 
 
-@pytest.mark.step("replacement", seconds=200)
+@pytest.mark.step("replacement")
 def test_hind_replaces_artemis_node_by_node(site, hind, artemis, setting):
     """`--set drain=0` scales each Artemis down with its clients connected."""
     replacement.play(site, hind, artemis, drains=bool(setting("drain", 1)))

@@ -7,7 +7,6 @@ from clustering.members import await_remote_queues, backlog, queues, scale_down,
 from support.broker import address_setting, changes
 from support.stomp_py import Client
 
-pytestmark = pytest.mark.step(seconds=40)
 POLICIES = ["DROP", "FAIL", "BLOCK", "PAGE"]
 BRIDGE = """<bridges><bridge name="b"><queue-name>out</queue-name><forwarding-address>in</forwarding-address>
     <retry-interval>100</retry-interval><user>a</user><password>a</password>

@@ -15,7 +15,6 @@ from clustering.members import SECONDS, await_bridges, await_remote_queues, back
 from support.broker import PASSWORD, USER
 from support.paho import VERSIONS, Mqtt, properties
 
-pytestmark = pytest.mark.step(seconds=60)
 TOPIC = "readings"
 
 

@@ -16,7 +16,6 @@ from support.browser import Browser
 from support.jolokia import BROKER, execute, read
 from support.stomp_py import Client
 
-pytestmark = pytest.mark.step(seconds=30)
 NEWS, READER = queues("news", "multicast"), queues("news", "multicast", "reader")
 
 

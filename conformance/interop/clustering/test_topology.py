@@ -21,7 +21,7 @@ from support.stomp_py import Client, over_stomp
 
 SECONDS = 60  # a JVM on a machine that others use, too
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=90)]
+pytestmark = pytest.mark.hind_only
 
 
 def member(program, offset, others):

@@ -46,7 +46,6 @@ def problems_of(part, recorded, answers, is_whole):
 
 
 @pytest.mark.hind_only
-@pytest.mark.step(seconds=250)
 @pytest.mark.parametrize("part", PARTS.values(), ids=PARTS)
 def test_only_the_listed_differences_occur(start_broker, artemis, setting, part):
     only = setting("only", "*")

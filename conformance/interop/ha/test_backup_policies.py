@@ -11,7 +11,7 @@ from support.broker import ACTIVE, Broker, address_setting, changes, free_offset
 from support.replicated_pair import IN_SYNC, PASSIVE, ReplicatedPair, log_end, wait_for_log
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
+pytestmark = pytest.mark.hind_only
 
 ANNOUNCED, SCALED_DOWN, WAITS_FOR_PEER = "AMQ221031", "AMQ221078", "HIND5001"
 SET_ASIDE, REMOVED = "AMQ222162", "AMQ221055"

@@ -14,7 +14,7 @@ from support.paths import TLS_SAMPLES
 
 CLOSED = while_passive("closed")
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 
 def wait_closed(active, standby):
@@ -133,7 +133,7 @@ def test_brokers_on_one_address_do_not_vote_and_fail_over_by_the_votes_of_others
     assert not list(backup.instance.rglob("votes.state"))
 
 
-@pytest.mark.step("witness", seconds=20)
+@pytest.mark.step("witness")
 @pytest.mark.parametrize("own_witnesses", [["a", "b"], []], ids=["one of three", "the only one"])
 def test_the_closed_standby_of_another_pair_is_a_witness(cluster_of, own_witnesses):
     cluster = cluster_of("a", "b", "other", "other-backup")

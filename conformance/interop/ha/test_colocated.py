@@ -172,7 +172,7 @@ class CoreLoad:
 
 @pytest.mark.needs("mvn", "java")
 @pytest.mark.parametrize(("kind", "scales_down"), [
-    pytest.param(kind, scales_down, marks=pytest.mark.step(f"{kind}{name}", seconds=50), id=f"{kind}{name}")
+    pytest.param(kind, scales_down, marks=pytest.mark.step(f"{kind}{name}"), id=f"{kind}{name}")
     for kind in KINDS for scales_down, name in [(False, ""), (True, "-scale-down")]])
 def test_three_nodes_lose_nothing_with_any_one_of_them(create, tmp_path, kind, scales_down):
     content = REQUESTS + ("<backup><scale-down/></backup>" if scales_down else "")
@@ -204,7 +204,7 @@ def test_three_nodes_lose_nothing_with_any_one_of_them(create, tmp_path, kind, s
         load.finish()
 
 
-@pytest.mark.step("places", seconds=60)
+@pytest.mark.step("places")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_late_third_node_gets_a_place_from_two_that_host_each_other(create, kind):
     nodes = create(kind, [REQUESTS] * 3)
@@ -220,7 +220,7 @@ def test_a_late_third_node_gets_a_place_from_two_that_host_each_other(create, ki
     assert receive(nodes[2].backup_port("stomp"), f"of-{moved.offset}", 6) == sent[moved]
 
 
-@pytest.mark.step("restarts", seconds=40)
+@pytest.mark.step("restarts")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_primary_fails_back_after_its_host_has_restarted_too(create, kind):
     primary, host = nodes = create(kind, [REQUESTS, ""], core_settings(configuration_file_refresh_period=100))
@@ -245,7 +245,7 @@ def test_a_primary_fails_back_after_its_host_has_restarted_too(create, kind):
     assert re.search(rf"AMQ221002.*{re.escape(HOSTED)}", host.log_text(host.log_start))
 
 
-@pytest.mark.step("places", seconds=60)
+@pytest.mark.step("places")
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_primary_whose_host_is_gone_asks_another_and_the_former_one_is_released(create, kind):
     primary, *_ = nodes = create(kind, [REQUESTS, "", ""])
@@ -263,7 +263,7 @@ def test_a_primary_whose_host_is_gone_asks_another_and_the_former_one_is_release
     assert receive(second.backup_port("stomp"), "kept", len(sent)) == sent
 
 
-@pytest.mark.step("full stop", seconds=40)
+@pytest.mark.step("full stop")
 @pytest.mark.parametrize("kind", KINDS)
 def test_nodes_with_closed_ports_keep_their_hosts_over_a_full_stop(create, kind):
     nodes = create(kind, [REQUESTS] * 3, acceptor_parameters("artemis", whilePassive="closed"))
@@ -279,7 +279,7 @@ def test_nodes_with_closed_ports_keep_their_hosts_over_a_full_stop(create, kind)
     assert [receive(port, f"of-{node.offset}", 6) for port, node in zip(ports, nodes, strict=True)] == sent
 
 
-@pytest.mark.step("restarts", seconds=40)
+@pytest.mark.step("restarts")
 def test_nodes_with_min_in_sync_2_ask_for_the_backups_that_they_wait_for(create):
     setting = "<min-in-sync>2</min-in-sync>"
     nodes = create("replication", [f"{REQUESTS}<primary>{setting}</primary><backup>{setting}</backup>"] * 2)
@@ -300,7 +300,7 @@ def test_a_primary_that_has_lost_its_disk_gets_its_messages_back(create):
     assert receive(primary.port("stomp"), "kept", len(sent)) == sent
 
 
-@pytest.mark.step("restarts", seconds=40)
+@pytest.mark.step("restarts")
 def test_the_log_gives_each_members_reason_for_hosting_no_backup(create):
     retries = "<backup-request-retries>15</backup-request-retries>"
     primary, full, foreign, blocked = nodes = create("replication", [
@@ -315,7 +315,7 @@ def test_the_log_gives_each_members_reason_for_hosting_no_backup(create):
     assert primary.says(NO_HOST)
 
 
-@pytest.mark.step("places", seconds=60)
+@pytest.mark.step("places")
 def test_a_backup_that_fails_leaves_its_host_running_and_is_replaced(create):
     primary, *_ = nodes = create("replication", [REQUESTS, "", ""])
     launch(*nodes)

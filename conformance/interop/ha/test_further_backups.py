@@ -14,7 +14,7 @@ from support.raw_core import FRAME_HEAD, VERSION
 from support.replicated_pair import end, log_end, use_program, wait_for_log
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 WAITS, ANNOUNCED, FAILS_BACK = "AMQ221032", "AMQ221031", "AMQ221008"
 SUBSCRIBE_TOPOLOGY, TOPOLOGY = 113, 122

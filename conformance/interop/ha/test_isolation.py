@@ -18,7 +18,7 @@ from ha.programs import Programs
 from ha.run import SHORT
 from support.broker import PASSWORD, USER, changes, wait_until
 
-pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip"), pytest.mark.step(seconds=85)]
+pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("ip")]
 
 GATEWAY = "clients"
 SECONDS = 60

@@ -14,8 +14,7 @@ from support.broker import wait_until
 from support.paths import REPOSITORY
 from support.servers import Server
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.namespaces("net"), pytest.mark.needs("ip", "haproxy", "mvn", "java"),
-              pytest.mark.step(seconds=55)]
+pytestmark = [pytest.mark.hind_only, pytest.mark.namespaces("net"), pytest.mark.needs("ip", "haproxy", "mvn", "java")]
 
 BALANCER = "balancer"
 PEERS = {"a": "b", "b": "a"}

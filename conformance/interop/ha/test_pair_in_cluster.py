@@ -26,7 +26,7 @@ from support.stomp_py import Client
 NIL_ID = "00000000-0000-0000-0000-000000000000"
 SPARE = "Waiting as a spare"
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=45)]
+pytestmark = pytest.mark.hind_only
 
 
 def wait_for_topology(observers, *nodes):
@@ -134,7 +134,7 @@ def assert_forwards(node, active, text):
         wait(arrives, "a balanced message")
 
 
-@pytest.mark.step("set of three", seconds=25)
+@pytest.mark.step("set of three")
 @pytest.mark.parametrize("ports", ["closed", "redirect"])
 def test_another_node_follows_a_set_of_three_through_two_failovers(cluster_of, ports):
     """The node's connectors name only the primary. It is the third voter of the set."""

@@ -22,7 +22,7 @@ WAITING = ["AMQ221109", "AMQ221032", "AMQ221034"]
 
 
 def case(store, while_passive, test):
-    return pytest.param(store, marks=[pytest.mark.while_passive(while_passive), pytest.mark.step(f"{store}, {test}", seconds=25)])
+    return pytest.param(store, marks=[pytest.mark.while_passive(while_passive), pytest.mark.step(f"{store}, {test}")])
 
 
 def without_failback(xml):

@@ -26,8 +26,6 @@ from support.qpid_proton import Capability
 from support.qpid_proton import Client as Proton
 from support.stomp_py import Client as Stomp
 
-pytestmark = pytest.mark.step(seconds=20)
-
 REPLAY = "replay(String,String,String)"
 REPLAY_DATES = "replay(String,String,String,String,String)"
 RETENTION = ["--journal-retention", "1"]

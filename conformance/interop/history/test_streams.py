@@ -24,7 +24,7 @@ from support.qpid_proton import Capability
 from support.qpid_proton import Client as Proton
 from support.replicated_pair import ReplicatedPair
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
+pytestmark = pytest.mark.hind_only
 
 KEPT = address_setting("kept.#", history_enabled="true")
 # Above the size from which every protocol's message is a large one.

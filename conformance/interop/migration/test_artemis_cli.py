@@ -13,8 +13,6 @@ import pytest
 
 from support.broker import PASSWORD, USER
 
-pytestmark = pytest.mark.step(seconds=110)
-
 QUEUE = (r"Queue \[name=jq, address=jaddr, routingType=ANYCAST, durable=true, {}purgeOnNoConsumers=false, autoCreateAddress=false, "
          r"exclusive=false, lastValue=false, lastValueKey=null, nonDestructive=false, consumersBeforeDispatch=0, "
          r"delayBeforeDispatch=-1, autoCreateAddress=false\] {} successfully\.")

@@ -33,7 +33,7 @@ def test_an_unsupported_setting_that_would_be_missed_stops_the_start_and_its_lin
     assert re.search(rf"broker\.xml:{before + 1}\b.*remoting-incoming-interceptors.*refusing to start", said), said
 
 
-@pytest.mark.exclusive
+@pytest.mark.fixed_ports
 def test_the_default_file_starts_and_serves_stomp(start_broker, setting):
     """It binds Artemis's default ports. If one of them is taken, the ports alone are shifted. `--set xml=FILE` tries another file."""
     recorded = setting("xml", RECORDED).read_text(encoding="utf-8")

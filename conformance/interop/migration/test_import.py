@@ -16,8 +16,6 @@ import shutil
 from collections import Counter
 from pathlib import Path
 
-import pytest
-
 from migration.compare import compare, differing, explanation
 from migration.instance import Instance
 from migration.intended import DIFFERENCES
@@ -48,7 +46,6 @@ def keep(folder, instance, data, drains):
         (folder / f"{name}.json").write_text(json.dumps(states, indent=1, ensure_ascii=False))
 
 
-@pytest.mark.step(seconds=240)
 def test_hind_serves_what_artemis_serves(hind, artemis, pytestconfig, setting):
     first, end = map(int, pytestconfig.getoption("--seeds").split(".."))
     together, sabotage, kept, is_controlled = setting("together", 2), setting("sabotage", 0), setting("keep", ""), setting("control", 0)

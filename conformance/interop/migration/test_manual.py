@@ -4,8 +4,6 @@
 import re
 from contextlib import closing
 
-import pytest
-
 from support.broker import ACTIVE, DEFAULT_PORTS, PASSWORD, USER, free_offset
 from support.manual import Terminal, examples, filled
 
@@ -21,7 +19,6 @@ def test_the_readme_has_the_commands_of_the_page():
     assert commands(examples("README.md", "## An existing Artemis instance")) == commands(examples(PAGE, "## A single broker"))
 
 
-@pytest.mark.step(seconds=40)
 def test_the_messages_move_to_hind_and_back(hind, artemis, tmp_path):
     offset = free_offset()
     address = f"127.0.0.1:{DEFAULT_PORTS['core'] + offset}"

@@ -4,8 +4,6 @@
 import subprocess
 from contextlib import ExitStack
 
-import pytest
-
 from support.broker import ACTIVE, PASSWORD, USER, Broker, core_settings
 from support.replicated_pair import wait_for_log
 
@@ -13,7 +11,6 @@ LIGHT_JVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx512m"
 IMPORTED, BACKUP_ACTIVE, LEFT_TO_PRIMARY = "HIND4304", "AMQ221010", "HIND5008"
 
 
-@pytest.mark.step(seconds=30)
 def test_the_backup_imports_and_serves_alone(hind, artemis, tmp_path, monkeypatch):
     def client(command, broker):
         words = [hind, command, "--url", f"tcp://127.0.0.1:{broker.port('core')}", "--user", USER, "--password", PASSWORD,

@@ -9,8 +9,6 @@ import shutil
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from support.broker import PASSWORD, USER, Broker
 from support.paho import Mqtt
 from support.paho import Refused as MqttRefused
@@ -107,7 +105,6 @@ def answers(broker):
     return found
 
 
-@pytest.mark.step(seconds=50)
 def test_every_user_gets_the_same_answers(hind, artemis):
     with Instance(artemis, ["--no-amqp-acceptor", "--no-hornetq-acceptor"], start_seconds=120, anonymous=False) as broker:
         before = answers(broker)

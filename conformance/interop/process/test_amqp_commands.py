@@ -16,8 +16,6 @@ from support.paths import TLS_SAMPLES
 from support.qpid_proton import Capability, Client
 from support.replicated_pair import REDIRECT, ReplicatedPair
 
-pytestmark = pytest.mark.step(seconds=15)
-
 QUEUE = Capability("queue")
 FULL = """<address-settings><address-setting match="full.#"><max-size-messages>5</max-size-messages>
 <address-full-policy>FAIL</address-full-policy></address-setting>"""

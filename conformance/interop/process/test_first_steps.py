@@ -15,7 +15,7 @@ from support.broker import ACTIVE, DEFAULT_PORTS, WEB_STARTED, basic, die_with_p
 from support.manual import Terminal, examples, require_free
 from support.raw_stomp import RawStomp
 
-pytestmark = pytest.mark.exclusive
+pytestmark = pytest.mark.fixed_ports
 
 
 @pytest.fixture

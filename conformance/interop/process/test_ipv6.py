@@ -11,8 +11,6 @@ from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, free_offset, w
 from support.raw_stomp import RawStomp
 from support.servers import free_port
 
-pytestmark = pytest.mark.step(seconds=5)
-
 
 class Everywhere(Broker):
     create_host = "0.0.0.0"

@@ -9,7 +9,7 @@ import pytest
 from support.broker import ACTIVE, WEB_STARTED, can_bind, ports_at, wait_until
 from support.manual import Terminal, blocks, examples, filled, require_free
 
-pytestmark = pytest.mark.exclusive
+pytestmark = pytest.mark.fixed_ports
 
 SEND = "hind producer --destination queue://orders --message-count 5"
 STOP = "INSTANCE/bin/artemis-service stop"

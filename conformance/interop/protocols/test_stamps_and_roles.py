@@ -19,7 +19,7 @@ from support.paho import Mqtt, Will, user_properties
 from support.qpid_proton import Client as Proton
 from support.raw_stomp import encode
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
+pytestmark = pytest.mark.hind_only
 
 STAMPS = TIME, NODE, CLIENT_ID, SOURCE = "_HIND_ARRIVAL_TIME", "_HIND_NODE_ID", "_HIND_CLIENT_ID", "_HIND_SOURCE_ADDRESS"
 DEAD_REASON = "_HIND_DEAD_REASON"

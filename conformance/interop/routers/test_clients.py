@@ -27,7 +27,7 @@ from support.jolokia import Managed
 from support.paths import REPOSITORY
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.needs("java", "mvn"), pytest.mark.step(seconds=20)]
+pytestmark = pytest.mark.needs("java", "mvn")
 
 SAMPLES = REPOSITORY / "tls" / "src" / "store" / "samples"
 PLAIN = {"core": "tcp://127.0.0.1:{}", "amqp": "amqp://127.0.0.1:{}", "openwire": "tcp://127.0.0.1:{}"}

@@ -26,7 +26,7 @@ from routers.routing import (
 from support.broker import acceptor_parameters, changes, core_settings, free_offset, free_offsets
 from support.jolokia import Managed, execute, read
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.needs("java", "mvn"), pytest.mark.step(seconds=30)]
+pytestmark = [pytest.mark.hind_only, pytest.mark.needs("java", "mvn")]
 
 KEYS = [*(f"{number * 7919}-key" for number in range(20)), "NULL", "", "größe", "𝄞"]
 AT_ONCE = "<quorum-timeout>0</quorum-timeout>"

@@ -34,7 +34,7 @@ from support.paths import REPOSITORY
 from support.replicated_pair import REDIRECT
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
+pytestmark = pytest.mark.hind_only
 
 SAMPLES = REPOSITORY / "tls" / "src" / "store" / "samples"
 STICKY = BY_CLIENT_ID + "<cache><persisted>true</persisted></cache>" + pool("FIRST_ELEMENT", static("one", "two"))

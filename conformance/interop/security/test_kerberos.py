@@ -15,7 +15,7 @@ from support.broker import Broker, acceptor_parameters, wait_until
 from support.raw_amqp import CHALLENGE, INIT, OUTCOME, RESPONSE, RawAmqp, binary, encoded, symbol
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.needs("krb5kdc", "kadmin.local", "kinit", "slapd", "java"), pytest.mark.step("GSSAPI", seconds=15)]
+pytestmark = [pytest.mark.needs("krb5kdc", "kadmin.local", "kinit", "slapd", "java"), pytest.mark.step("GSSAPI")]
 
 SERVICE, BRIEF, ROTATED = "amqp/localhost", "brief/localhost", "rotated/localhost"
 CLIENTS = ("ann", "bob", "carl")

@@ -13,7 +13,7 @@ from security.responder import Authority, Responder
 from support.broker import Broker, wait_until
 from support.raw_stomp import login
 
-pytestmark = [pytest.mark.needs("openssl"), pytest.mark.hind_only, pytest.mark.step(seconds=20)]
+pytestmark = [pytest.mark.needs("openssl"), pytest.mark.hind_only]
 
 SOFT = "crcOptions=SOFT_FAIL"
 # The acceptor's parameters, and which of the clients `good`, `revoked`, `unknown` and `bare` it admits. `bare` names no responder.

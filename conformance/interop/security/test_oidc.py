@@ -179,7 +179,7 @@ def test_check_config_reports_missing_files(program):
 
 
 @pytest.mark.needs("mvn", "java")
-@pytest.mark.step("rotation", seconds=20)
+@pytest.mark.step("rotation")
 def test_all_protocols_through_a_key_rotation_and_an_outage(start_broker, own_provider):
     provider = own_provider
     broker = start_broker(WithLogins, logins=provider.module(cacheKeysSeconds=1, metadataRetrySeconds=1))

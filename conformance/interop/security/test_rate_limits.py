@@ -18,7 +18,7 @@ from support import paho, qpid_proton, stomp_py
 from support.broker import PASSWORD, USER, Broker, core_settings, wait_until
 from support.raw_stomp import RawStomp, encode, login
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=35)]
+pytestmark = pytest.mark.hind_only
 
 MESSAGES, BYTES = 100, 400_000  # in a second
 RATES = {"counted": ("messages", MESSAGES), "weighed": ("bytes", BYTES), "stalled": ("messages", 1), "trickling": ("bytes", 30_000)}

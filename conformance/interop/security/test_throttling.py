@@ -20,7 +20,7 @@ from support.raw_mqtt import AUTH, CONNECT, RawMqtt, packet, text, written
 from support.raw_openwire import RawOpenWire, accepted
 from support.raw_stomp import RawStomp, login
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=20)]
+pytestmark = pytest.mark.hind_only
 
 FREE, PERIOD = 5, 10  # the failures of one user that are free, and the seconds after which another is
 CLUSTER_CONNECT, CLUSTER_CHANNEL = 125, 3

@@ -26,8 +26,6 @@ from support.qpid_proton import Capability, is_let_in
 from support.qpid_proton import Client as Amqp
 from support.stomp_py import Client, Refused
 
-pytestmark = pytest.mark.step(seconds=90)
-
 STRANGERS_KIB_MAX = 8 * 1024  # resident memory that 20,000 strangers may leave behind
 QUEUE = Capability("queue")
 # Name → what its URI says, whom its certificate is from, and the number of its further port.

@@ -21,7 +21,7 @@ from support.raw_openwire import RawOpenWire
 from support.raw_stomp import RawStomp, encode
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.needs("node", "java"), pytest.mark.step("tokens", seconds=30)]
+pytestmark = [pytest.mark.hind_only, pytest.mark.needs("node", "java"), pytest.mark.step("tokens")]
 
 LARGEST = 32 * 1024
 # ActiveMQ Classic's client refuses to encode a longer string.

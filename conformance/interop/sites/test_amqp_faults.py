@@ -12,7 +12,7 @@ from support import qpid_proton
 from support.broker import address_setting, changes, core_settings, free_offsets, ports_at, wait_until
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 ALWAYS = '<property key="disableReceiverDemandTracking" value="true"/>'
 ORDERS = '<include address-match="#" queue-match="orders"/>'
@@ -122,7 +122,7 @@ def test_a_federation_needs_the_permission_to_send_to_its_control_address(start_
     wait_until(lambda: "permission='SEND' on address $ACTIVEMQ_ARTEMIS_FEDERATION" in near.log_text(), SECONDS, "the refusal in the log")
 
 
-@pytest.mark.step("RabbitMQ", seconds=30)
+@pytest.mark.step("RabbitMQ")
 @pytest.mark.needs("rabbitmq-server")
 def test_bridges_move_messages_to_and_from_rabbitmq(start_broker):
     bridge = f"""<bridge name="b">

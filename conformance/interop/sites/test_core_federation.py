@@ -9,8 +9,6 @@ from support import qpid_proton
 from support.broker import DEFAULT_PORTS, PASSWORD, USER, Broker, address_setting, changes, core_settings, free_offsets, wait_until
 from support.stomp_py import text
 
-pytestmark = pytest.mark.step(seconds=45)
-
 LARGE = "0123456789ä" * 250_001
 POLICIES = f"""
 <policy-set name="all"><policy ref="queues"/><policy ref="topics"/></policy-set>

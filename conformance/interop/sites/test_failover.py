@@ -17,7 +17,7 @@ from support.broker import address_setting, changes, wait_until
 from support.replicated_pair import ReplicatedPair
 from support.stomp_py import Broken, Refused
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 COMMON = changes(addresses("orders", "news"), address_setting("orders", max_size_messages=100, page_size_bytes=20_000, address_full_policy="PAGE"))
 EVENTS = "$ACTIVEMQ_ARTEMIS_MIRROR_far"

@@ -16,7 +16,7 @@ from support.broker import PASSWORD, USER, Broker, address_setting, changes, fre
 from support.browser import Browser
 from support.stomp_py import text
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=60)]
+pytestmark = pytest.mark.hind_only
 
 LARGE = "0123456789" * 50_001
 MIRROR = '<mirror address-filter="!answers,!local"/>'
@@ -168,8 +168,6 @@ def compare_with_empty(hind, source, target):
     source.broker.start()
     status, differences = compare(hind, source, target, wait=0)
     return status == 1 and [(it["queue"], it["target"]["messages"]) for it in differences] == [("orders", 0), ("paged.orders", 0)]
-
-
 
 
 def test_the_lag_shows_while_the_target_is_down_and_a_synchronous_mirror_stops_waiting(start_broker):

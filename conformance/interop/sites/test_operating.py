@@ -17,7 +17,6 @@ from support.stomp_py import Client
 from web.conftest import chromium
 
 __all__ = ["chromium"]
-pytestmark = pytest.mark.step(seconds=40)
 
 SECONDS = 20
 JAAS = "org.apache.activemq.artemis.spi.core.security.jaas"

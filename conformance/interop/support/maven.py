@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compiles the suite's Java programs and fetches their libraries. A build is kept under `target/interop` until its input changes."""
+"""Compiles the suite's Java programs and fetches their libraries. A build is kept until its input changes."""
 
 import fcntl
 import hashlib
+import os
 import shutil
 import subprocess
 from collections.abc import Iterable
@@ -10,7 +11,7 @@ from pathlib import Path
 
 from support.paths import INTEROP, REPOSITORY
 
-BUILDS = REPOSITORY / "target" / "interop"
+BUILDS = Path(os.environ.get("HIND_INTEROP_TARGET_DIR", REPOSITORY / "target")) / "interop"
 JMS = INTEROP / "protocols" / "jms"
 JAKARTA_PROFILES = {"jakarta", "openwire-6", "qpid-jakarta"}
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]

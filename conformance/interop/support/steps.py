@@ -7,21 +7,15 @@ import pytest
 
 
 def mode_of(item: pytest.Item) -> str:
-    return "exclusive" if item.get_closest_marker("exclusive") else "pooled"
+    return next((mode for mode in ["exclusive", "fixed_ports"] if item.get_closest_marker(mode)), "pooled")
 
 
 def name_of(item: pytest.Item) -> str:
-    """The test's file, then the name in its `step` marker. A file's exclusive tests are a step apart."""
-    mark = item.get_closest_marker("step")
-    parts = [item.nodeid.partition("::")[0], *(mark.args if mark else ())]
-    return ", ".join(parts + ["exclusive"] * (mode_of(item) == "exclusive"))
+    """The test's file, then the name in its `step` marker, then its mode unless that is the usual one."""
+    mark, mode = item.get_closest_marker("step"), mode_of(item)
+    return ", ".join([item.nodeid.partition("::")[0], *(mark.args if mark else ()), *[mode] * (mode != "pooled")])
 
 
 def table(items: Iterable[pytest.Item]) -> str:
-    """One line for each step, the longest first: mode, file and name, separated by tabs."""
-    seconds: dict[str, int] = {}
-    for item in items:
-        line = f"{mode_of(item)}\t{item.path}\t{name_of(item)}\n"
-        mark = item.get_closest_marker("step")
-        seconds[line] = max(seconds.get(line, 0), mark.kwargs.get("seconds", 0) if mark else 0)
-    return "".join(sorted(seconds, key=lambda line: -seconds[line]))
+    """One line for each step: mode, file and name, separated by tabs."""
+    return "".join(dict.fromkeys(f"{mode_of(item)}\t{item.path}\t{name_of(item)}\n" for item in items))

@@ -25,7 +25,7 @@ from support.paths import TLS_SAMPLES
 from support.stomp_py import Client as Stomp
 from tracing.receiver import Receiver, Tracing, export_to
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.hind_only
 
 HERE = Path(__file__).parent
 PARENT = "b7ad6b7169203331"

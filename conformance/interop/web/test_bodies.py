@@ -24,7 +24,7 @@ from support.jolokia import DOMAIN, Managed, execute, queue, read
 from support.qpid_proton import Capability
 from support.stomp_py import Client
 
-pytestmark = [pytest.mark.hind_only, pytest.mark.step(seconds=30)]
+pytestmark = pytest.mark.hind_only
 SHOWN = 64 * 1024
 ROLES = f"""<management-context><authorisation><role-access><match domain="{DOMAIN}">
   <access method="*" roles="amq"/><access method="get*" roles="amq,viewer,scaler"/><access method="is*" roles="amq,viewer,scaler"/>

@@ -9,7 +9,7 @@ import pytest
 from support.jolokia import BASE, Managed
 from support.maven import JAVA, class_path
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.hind_only, pytest.mark.step(seconds=15)]
+pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.hind_only]
 HERE = Path(__file__).parent
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = [pytest.mark.needs("go"), pytest.mark.step(seconds=40)]
+pytestmark = pytest.mark.needs("go")
 
 FEATURES = Path(__file__).parent / "go_amqp"
 BASELINE = FEATURES / "passes_with_artemis.txt"

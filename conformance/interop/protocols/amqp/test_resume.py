@@ -138,7 +138,6 @@ def receive(connections):
                     link.say(DISPOSITION, truth(True), uint(delivery), None, truth(False), described(ACCEPTED))
 
 
-@pytest.mark.step(seconds=30)
 @pytest.mark.parametrize("kills", [False, True], ids=["cut", "killed"])
 def test_no_message_is_lost(start_broker, setting, kills):
     broker = start_broker(anonymous=False, configure=core_settings(global_max_size="4M"))

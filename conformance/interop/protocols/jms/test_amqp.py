@@ -7,7 +7,7 @@ import pytest
 
 from support.jms import QPID, qpid
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=80)]
+pytestmark = pytest.mark.needs("mvn", "java")
 
 
 @pytest.mark.parametrize("client", QPID)

@@ -13,7 +13,7 @@ from protocols.jms.stories import asked_over_amqp, asked_over_mqtt, killed_betwe
 from support.jms import CORE, Project
 from support.replicated_pair import REDIRECT, ReplicatedPair
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=300)]
+pytestmark = pytest.mark.needs("mvn", "java")
 
 
 @pytest.fixture(scope="module", params=CORE)

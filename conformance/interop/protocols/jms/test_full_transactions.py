@@ -9,7 +9,7 @@ import pytest
 from support.broker import address_setting, changes
 from support.maven import JAVA, class_path, sources
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=20)]
+pytestmark = pytest.mark.needs("mvn", "java")
 
 CLIENTS = ["core", "core-xa", "openwire", "openwire-window", "openwire-xa", "amqp"]
 POLICIES = {

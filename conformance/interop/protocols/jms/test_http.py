@@ -18,7 +18,7 @@ from support.jms import Project
 from support.paths import TLS_SAMPLES
 from support.replicated_pair import REDIRECT, ReplicatedPair
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=50)]
+pytestmark = pytest.mark.needs("mvn", "java")
 
 HTTP = "httpEnabled=true"
 SCENARIOS = "http-bodies:run,http-waiting:run,http-flood:run,transacted,request-reply"

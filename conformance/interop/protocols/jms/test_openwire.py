@@ -15,7 +15,7 @@ from support.jms import OPENWIRE, Project
 from support.qpid_proton import Capability, Shape, dynamic
 from support.qpid_proton import Client as Amqp
 
-pytestmark = [pytest.mark.needs("mvn", "java"), pytest.mark.step(seconds=260)]
+pytestmark = pytest.mark.needs("mvn", "java")
 newest_client_only = pytest.mark.parametrize("project", ["activemq-client-6.3.1"], indirect=True)
 
 

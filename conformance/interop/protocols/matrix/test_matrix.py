@@ -15,7 +15,7 @@ import pytest
 
 from protocols.matrix.agents import MAP, PROPERTIES, Unsupported, body_of, start, typed, typed_body
 
-pytestmark = [pytest.mark.needs("mvn", "java", "node", "go"), pytest.mark.step(seconds=100)]
+pytestmark = pytest.mark.needs("mvn", "java", "node", "go")
 
 ARTEMIS = json.loads(Path(__file__).with_name("artemis-2.44.0.json").read_text(encoding="utf-8"))
 ARRIVAL_MS = 5000

@@ -16,7 +16,6 @@ ALL = 1826
 
 
 @pytest.mark.given("--mqtt-sequences")
-@pytest.mark.step(seconds=60)
 def test_every_sequence_gets_its_answers(start_broker, hind, setting, pytestconfig):
     broker = start_broker(configure=ASSUMED)
     command = [setting("player", hind.with_name("mqtt-sequences")), f"127.0.0.1:{broker.port('mqtt')}",

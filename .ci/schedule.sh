@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Runs steps side by side: the longest first, and as many as the cores can carry by the measured times in times.txt.
+
+# Hundredths of a core. The steps at idle priority get the rest, and whatever the others leave while they wait.
+capacity=$(($(nproc) * 85))
+# What a step counts for at least, which bounds their number and their memory; and one that has not been measured.
+load_min=15 load_unknown=50
+
+declare -A measured_seconds=() measured_load=() planned=()
+
+read_times() {
+    local seconds cpu name
+    while read -r seconds cpu name; do
+        measured_seconds[$name]=$seconds
+        measured_load[$name]=$((100 * cpu / (seconds + 1)))
+    done < <(grep -v '^#' .ci/times.txt)
+}
+
+# plan NAME COMMAND…: adds a step for `run_planned`.
+plan() {
+    if is_selected "$1"; then planned[$1]=${*@Q}; fi
+}
+
+# Prints the planned steps. One that has not been measured comes first, since it may be long.
+longest_first() {
+    local name
+    for name in "${!planned[@]}"; do echo "${measured_seconds[$name]:-99999} $name"; done | sort -k1,1rn -k2 | cut -d ' ' -f 2-
+}
+
+# Call it in a shell without other jobs.
+run_planned() {
+    local name job load used waiting=() left=()
+    local -A loads=()
+    read_times
+    mapfile -t waiting < <(longest_first)
+    while ((${#waiting[@]})); do
+        used=0 left=()
+        for job in $(jobs -pr); do used=$((used + ${loads[$job]:-0})); done
+        for name in "${waiting[@]}"; do
+            load=${measured_load[$name]:-$load_unknown}
+            load=$((load < load_min ? load_min : load > capacity ? capacity : load))
+            # No step overtakes one that does not fit: the busiest steps would otherwise be left for the end, one at a time.
+            if ((${#left[@]} || used + load > capacity)); then
+                left+=("$name")
+            else
+                eval "required ${planned[$name]}" &
+                loads[$!]=$load used=$((used + load))
+            fi
+        done
+        waiting=("${left[@]}")
+        wait -n || true
+    done
+    wait
+}
+
+# Writes the file that times.txt is a copy of.
+write_times() {
+    local name seconds cpu result
+    {
+        grep '^#' .ci/times.txt
+        while read -r result seconds cpu name; do
+            if [[ $result == passed && -v planned[$name] ]]; then echo "$seconds $cpu $name"; fi
+        done <"${results:?}" | sort -k3
+    } >"${logs:?}/times.txt"
+}
