@@ -120,14 +120,17 @@ def test_dead_and_expired_messages_are_moved_at_both_sites(way, hind):
 
 def test_a_backlog_reaches_the_other_broker_queue_by_queue(dual, start_broker, hind):
     _, target = dual
-    source = Site(start_broker(configure=changes(PAGED, addresses("paged.backlog"))))
-    source.send("paged.backlog", *map(str, range(50)))
+    # If sends are in flight when Artemis starts to page, the paged ones can overtake the others. So only a Hind target pages.
+    queue = "paged.backlog" if target.broker.program == str(hind) else "backlog"
+    paged = address_setting("backlog", max_size_messages=10, page_size_bytes=20_000, address_full_policy="PAGE")
+    source = Site(start_broker(configure=changes(PAGED, paged, addresses(queue))))
+    source.send(queue, *map(str, range(50)))
     source.broker.stop()
     xml = source.broker.instance / "etc" / "broker.xml"
-    xml.write_text(connected(target.broker.port("amqp"), '<mirror address-filter="paged.backlog"/>')(xml.read_text()))
+    xml.write_text(connected(target.broker.port("amqp"), f'<mirror address-filter="{queue}"/>')(xml.read_text()))
     source.broker.start()
-    target.await_count("paged.backlog", 50)
-    with target.consumer("paged.backlog") as consumer:
+    target.await_count(queue, 50)
+    with target.consumer(queue) as consumer:
         assert consumer.bodies(50) == list(map(str, range(50)))
 
 
