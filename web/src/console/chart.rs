@@ -155,6 +155,8 @@ impl Range {
         };
         let first = first.max(last.saturating_sub(self.span));
         let steps = (first / self.step + 1..last.div_ceil(self.step)).map(|step| step * self.step);
+        // A step just beside an end would leave a strip too narrow to point at.
+        let steps = steps.filter(|time| (time - first).min(last - time) >= self.step / 2);
         let mut times = Vec::from_iter([first].into_iter().chain(steps).chain([last]));
         times.dedup();
         times
@@ -255,6 +257,15 @@ mod tests {
         );
         assert_eq!(chart.lines[0].points, "300.0,62.5 600.0,25.0");
         assert_eq!(chart.strips[0].values, "00:57:30 UTC · In 1.5");
+    }
+
+    #[test]
+    fn a_step_just_beside_an_end_of_the_series_is_left_out() {
+        let mut series = Series::default();
+        for now in [4_999, 20_001] {
+            series.record(now, Default::default(), QUEUE_SPAN);
+        }
+        assert_eq!(DEFAULT.times(&series), [4_999, 10_000, 15_000, 20_001]);
     }
 
     #[test]
