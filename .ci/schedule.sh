@@ -7,7 +7,7 @@ capacity=$(($(nproc) * 85))
 # What a step counts for at least, which bounds their number and their memory; and one that has not been measured.
 load_min=15 load_unknown=50
 
-declare -A measured_seconds=() measured_load=() planned=()
+declare -A measured_seconds=() measured_load=() planned=() job_load=()
 
 read_times() {
     local seconds cpu name
@@ -28,28 +28,24 @@ longest_first() {
     for name in "${!planned[@]}"; do echo "${measured_seconds[$name]:-99999} $name"; done | sort -k1,1rn -k2 | cut -d ' ' -f 2-
 }
 
-# Call it in a shell without other jobs.
+# The load of the steps that run. `jobs` lists them also inside a command substitution.
+running_load() {
+    local job sum=0
+    for job in $(jobs -pr); do sum=$((sum + ${job_load[$job]:-0})); done
+    echo "$sum"
+}
+
+# Call it in a shell without other jobs. No step overtakes one that does not fit, or the busiest would be left for the end.
 run_planned() {
-    local name job load used waiting=() left=()
-    local -A loads=()
+    local name load names
     read_times
-    mapfile -t waiting < <(longest_first)
-    while ((${#waiting[@]})); do
-        used=0 left=()
-        for job in $(jobs -pr); do used=$((used + ${loads[$job]:-0})); done
-        for name in "${waiting[@]}"; do
-            load=${measured_load[$name]:-$load_unknown}
-            load=$((load < load_min ? load_min : load > capacity ? capacity : load))
-            # No step overtakes one that does not fit: the busiest steps would otherwise be left for the end, one at a time.
-            if ((${#left[@]} || used + load > capacity)); then
-                left+=("$name")
-            else
-                eval "required ${planned[$name]}" &
-                loads[$!]=$load used=$((used + load))
-            fi
-        done
-        waiting=("${left[@]}")
-        wait -n || true
+    mapfile -t names < <(longest_first)
+    for name in "${names[@]}"; do
+        load=${measured_load[$name]:-$load_unknown}
+        load=$((load < load_min ? load_min : load > capacity ? capacity : load))
+        while (($(running_load) + load > capacity)); do wait -n || true; done
+        eval "required ${planned[$name]}" &
+        job_load[$!]=$load
     done
     wait
 }
