@@ -6,23 +6,17 @@ The expectations come from what this script sent, not from what the broker answe
 
 import argparse
 import json
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 from sites.mirror_link import MirrorLink, command, long
 from support.broker import free_offsets, limit_time, wait_until
+from support.loopback_cluster import SECONDS, wait
 from support.raw_mqtt import CONNACK, PUBLISH
-from upgrade.clients import SECONDS
 from upgrade.journal import segments, stated_level
 from upgrade.write_golden import GOLDEN, Instance, Writer, leave, mqtt_client, mqtt_connect, publish
 
 MIRRORED = "paged.mirrored"
 MULTICAST = {"destination-type": "MULTICAST"}
-
-
-def wait(condition: Callable[[], Any], what: str) -> Any:
-    return wait_until(condition, SECONDS, what, pause=0.05)
 
 
 def await_result(writer: Writer, resource: str, operation: str, parameters: list[object], result: object) -> None:
@@ -78,7 +72,7 @@ def moved_session(node: Writer, member: Writer) -> None:
 def router_cache(node: Writer) -> None:
     """The test asks for the keys of one target first, which a round robin without the cache would answer differently."""
     def target(key: str) -> str:
-        answer = wait(lambda: node.manage("connectionrouter.cached", "getTargetAsJSON", key), "the router's quorum")
+        answer = wait_until(lambda: node.manage("connectionrouter.cached", "getTargetAsJSON", key), SECONDS, "the quorum", pause=0.05)
         return str(json.loads(answer)["nodeID"])
 
     targets = {key: target(key) for key in [f"key-{number}" for number in range(4)]}

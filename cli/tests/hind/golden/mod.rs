@@ -83,10 +83,14 @@ fn instance(data: &Path, pair: &str, port: u16) -> Place {
     place
 }
 
+fn free_ports<const COUNT: usize>() -> [u16; COUNT] {
+    let listeners = [(); COUNT].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
+    listeners.map(|listener| listener.local_addr().expect("bound").port())
+}
+
 /// The primary's and the backup's instance, each with its port.
 fn pair(level: &Path) -> [(Place, u16); 2] {
-    let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let ports = listeners.map(|listener| listener.local_addr().expect("bound").port());
+    let ports: [u16; 2] = free_ports();
     [("primary", 0), ("backup", 1)].map(|(role, side)| {
         let xml = read(&golden().join("pair.xml")).replace("@ROLE@", role);
         let xml = xml.replace("@PEER_PORT@", &ports[1 - side].to_string());

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The data of three brokers of release 0.3.0, which holds all that level 3 added. They continue where they were killed.
 
-use std::net::TcpListener;
 use std::path::PathBuf;
 
-use super::{check, golden, instance, read};
+use super::{check, free_ports, golden, instance, read};
 use crate::program::Place;
 use crate::run::Running;
 
@@ -20,9 +19,7 @@ fn node(name: &str, port: u16, peer_port: u16, settings: &str) -> Place {
 
 #[test]
 fn the_brokers_of_release_0_3_0_continue_their_mirror_histories_router_and_sessions() {
-    let listeners = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let [node_port, member_port, target_port] =
-        listeners.map(|listener| listener.local_addr().expect("bound").port());
+    let [node_port, member_port, target_port] = free_ports();
 
     let target = instance(&release("mirror-target"), "", target_port);
     let _target = Running::start(&target, &[]);
