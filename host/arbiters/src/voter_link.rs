@@ -316,6 +316,14 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_standby_that_has_just_started_offers_its_vote_before_it_knows_the_active_broker() {
+        let (active, other, standby) = (Broker::listening(), Broker::listening(), Broker::new());
+        active.see(&active, &[&other]);
+        standby.offer(&[&active]);
+        other.until_offered(&standby, true).await;
+    }
+
+    #[tokio::test]
     async fn of_two_brokers_that_offer_one_address_neither_is_asked() {
         let (asker, standby) = (Broker::listening(), Broker::new());
         standby.offer(&[&asker]);

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_ha::quorum::offer::{Purpose, Request, frame_of, greeting};
 use hind_system::entropy;
-use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -25,7 +25,7 @@ use crate::connector::dialer::Dialer;
 const PAUSE: Duration = Duration::from_millis(500);
 /// The pause doubles up to this while a broker declines the offer, as Artemis and earlier releases do.
 const DECLINED_PAUSE_MAX: Duration = Duration::from_secs(30);
-/// The interval at which the addresses of the other brokers are collected.
+/// The interval at which the configured and discovered addresses are collected.
 const REFRESH: Duration = Duration::from_millis(250);
 /// The most brokers to which the vote is offered.
 const BROKERS_MAX: usize = 1_000;
@@ -37,7 +37,7 @@ struct Offering {
     dialer: Dialer,
     greeting: Bytes,
     /// The brokers that the active peer named last.
-    learnt: Mutex<Vec<String>>,
+    learnt: watch::Sender<Vec<String>>,
 }
 
 impl VoteServer {
@@ -56,7 +56,7 @@ impl VoteServer {
             server: self,
             own,
             dialer,
-            learnt: Mutex::default(),
+            learnt: watch::Sender::default(),
         });
         offering.follow_cluster(known).await;
     }
@@ -66,11 +66,12 @@ impl Offering {
     /// Keeps a task for each broker. Before the first topology it is not known whether the peer shares the address.
     async fn follow_cluster(self: Arc<Self>, known: impl Fn() -> Vec<String>) {
         let mut topology = self.own.topology.clone();
+        let mut learnt = self.learnt.subscribe();
         let mut tasks: BTreeMap<String, DropGuard> = BTreeMap::new();
         while topology.wait_for(Option::is_some).await.is_ok() && !self.own.is_shared() {
             let mut wanted = brokers(&topology.borrow());
             wanted.extend(known());
-            wanted.extend(self.learnt.lock().iter().cloned());
+            wanted.extend(learnt.borrow_and_update().iter().cloned());
             wanted.remove(&*self.own.address);
             tasks.retain(|address, _| wanted.contains(address));
             for address in wanted {
@@ -81,7 +82,12 @@ impl Offering {
                     tokio::spawn(unwanted.run_until_cancelled_owned(task));
                 }
             }
-            sleep(REFRESH).await;
+            // The others need this vote as soon as the broker is in sync, so a change does not wait for the interval.
+            tokio::select! {
+                _ = learnt.changed() => {}
+                _ = topology.changed() => {}
+                () = sleep(REFRESH) => {}
+            }
         }
     }
 
@@ -125,8 +131,10 @@ impl Offering {
             Request::Question(fields) => self.server.ask_own(fields).await,
             Request::Brokers(brokers) => {
                 let topology = self.own.topology.borrow().clone()?;
-                if topology.active.as_deref() == Some(sender) {
-                    *self.learnt.lock() = brokers;
+                // The first heartbeat can arrive before this broker knows that its peer is active.
+                let is_first = topology.active.is_none() && self.learnt.borrow().is_empty();
+                if is_first || topology.active.as_deref() == Some(sender) {
+                    self.learnt.send_replace(brokers);
                 }
                 None
             }
