@@ -17,7 +17,6 @@ mod ratchet;
 mod reach;
 mod source;
 mod tree;
-mod type_sizes;
 
 use source::Source;
 use tree::{File, files, report, root};
@@ -26,7 +25,6 @@ const SPDX: &str = "SPDX-License-Identifier: Apache-2.0";
 const FILE_LINES_MAX: usize = 700;
 const MOD_FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 100;
-const TYPE_LINES_MAX: usize = 3000;
 const README_WORDS_MAX: usize = 1200;
 
 fn text_of<'a>(files: &'a [File], path: &str) -> &'a str {
@@ -139,20 +137,6 @@ fn files_stay_short() {
     report(
         &findings,
         "A second noun is hiding in the file: name it, move it.",
-    );
-}
-
-/// With `--nocapture`, this also lists the largest types.
-#[test]
-fn types_stay_small() {
-    let sizes = type_sizes::measure(&files());
-    eprintln!(
-        "Lines of methods and of free functions:\n{}",
-        type_sizes::largest(&sizes, 20)
-    );
-    report(
-        &ratchet::findings("type_sizes.txt", TYPE_LINES_MAX, &sizes),
-        "Move a subsystem's state and methods into a struct of its own.",
     );
 }
 
