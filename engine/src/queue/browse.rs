@@ -175,6 +175,7 @@ impl Queue {
                 if browser.examine(&entry.message, entry.origin, key.0, wall) {
                     events.push(browser.deliver(key, entry.message.clone()));
                 }
+                super::dispatch::charge_selector(browser.selector.as_ref(), budget);
             }
         }
         BrowseEnd::EndOfQueue

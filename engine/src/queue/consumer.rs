@@ -40,6 +40,8 @@ pub struct Consumer {
     pub(super) is_exclusive: bool,
     /// Whether its deliveries return to it when a client rolls their transaction back.
     pub(crate) keeps_on_rollback: bool,
+    /// It was opened as a browser of its own subscription, with the permission to browse.
+    pub(crate) browses: bool,
     /// The remaining credit.
     pub credit: Credit,
     /// How deliveries are settled.
@@ -100,6 +102,7 @@ impl Consumer {
             priority,
             is_exclusive: false,
             keeps_on_rollback: false,
+            browses: false,
             credit,
             settling: Settling::ByDelivery,
             client_session: None,

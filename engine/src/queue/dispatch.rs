@@ -6,6 +6,7 @@ use std::ops::Bound;
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
 use hind_model::ordered::OrderedSet;
+use hind_model::selector::Selector;
 
 use super::consumer::Consumer;
 use super::{Place, Queue};
@@ -112,6 +113,10 @@ impl Queue {
         let mut budget = SCAN_BUDGET;
         for _ in 0..DELIVERIES_MAX.min(limits.deliveries) {
             if self.ready.is_empty() && self.cursor.ahead.is_empty() {
+                return;
+            }
+            if budget <= 1 {
+                dispatched.unfinished = true;
                 return;
             }
             let next = self.next_pair(limits.unsettled, &mut budget);
@@ -325,6 +330,7 @@ impl Queue {
             for id in unseen.take_while(|id| *id < before) {
                 let entry = self.entries.get(id).expect("ready ids have entries");
                 let takes = *budget > 0 && self.is_taken_by(scanner, &entry.message, entry.origin);
+                charge_selector(scanner.1.selector.as_ref(), budget);
                 if *budget == 0 || takes && self.has_group(key, entry) {
                     found = Some(id);
                     break;
@@ -407,4 +413,11 @@ struct Scan {
 
 fn is_deliverable(entry: &super::Entry) -> bool {
     matches!(entry.place, Place::Ready | Place::Ahead)
+}
+
+/// Takes the work of a costly selector from a scan's budget, but for the unit of the message that it has just examined.
+#[inline]
+pub(super) fn charge_selector(selector: Option<&Selector>, budget: &mut usize) {
+    let work = selector.map_or(0, Selector::take_work);
+    *budget = budget.saturating_sub(work).max((*budget).min(1));
 }

@@ -194,6 +194,10 @@ impl selector::Fields for Message {
             && name != properties::HOPS
     }
 
+    fn count(&self) -> usize {
+        self.all_properties().count()
+    }
+
     fn text_body(&self) -> Option<&[u8]> {
         let body = self.body.inline().filter(|_| self.kind == Kind::Text);
         body.map(|body| &body[..])

@@ -11,6 +11,7 @@
 //! Missing and null values are UNKNOWN in every operator but `IS NULL` (JMS 2.0 §3.8.1.2).
 
 use super::expression::{Arithmetic, Comparison, Expression, Literal};
+use super::steps::Steps;
 use super::{Fields, Value};
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -81,9 +82,31 @@ pub(super) struct Evaluation<'a> {
     pub converts_text: bool,
     /// Steps spent so far: all `XPATH` conditions of a selector share one budget.
     pub xpath_steps: Cell<u64>,
+    pub steps: Steps,
+    /// The fields that have been looked up, and the steps of one lookup once that has been worth finding out.
+    pub lookups: Cell<(u32, usize)>,
 }
 
 impl<'a> Evaluation<'a> {
+    /// The value of a field; `None` also when the steps are spent.
+    #[inline]
+    fn field(&self, name: &str) -> Option<Value<'a>> {
+        const UNCOUNTED: u32 = 16;
+        let (count, cost) = match self.lookups.get() {
+            (UNCOUNTED, _) => (UNCOUNTED, self.fields.count()),
+            known => known,
+        };
+        self.lookups.set((count + 1, cost));
+        let value = self
+            .steps
+            .take(4 + cost)
+            .then(|| self.fields.field(name))??;
+        if let Value::Text(text) = value {
+            self.steps.read(text);
+        }
+        Some(value)
+    }
+
     /// Whether `condition` is TRUE; cheaper than [`truth`](Self::truth), because UNKNOWN need not be told from FALSE.
     pub fn selects(&self, condition: &Expression) -> bool {
         match condition {
@@ -113,14 +136,16 @@ impl<'a> Evaluation<'a> {
                 negated,
             } => match self.operand(operand) {
                 Operand::Null => Truth::Unknown,
-                Operand::Text(text) => Truth::from(pattern.matches(&text)).negated_if(*negated),
+                Operand::Text(text) => {
+                    Truth::from(pattern.matches(&text, &self.steps)).negated_if(*negated)
+                }
                 _ => Truth::False.negated_if(*negated),
             },
             Expression::Within {
                 field,
                 texts,
                 negated,
-            } => match self.fields.field(field) {
+            } => match self.field(field) {
                 Some(Value::Text(text)) => {
                     let listed = texts
                         .binary_search_by(|listed| (**listed).cmp(text))
@@ -132,7 +157,9 @@ impl<'a> Evaluation<'a> {
             Expression::IsNull { operand, negated } => {
                 let is_opaque =
                     || matches!(&**operand, Expression::Field(name) if self.fields.is_opaque(name));
-                let null = matches!(self.operand(operand), Operand::Null) && !is_opaque();
+                let null = matches!(self.operand(operand), Operand::Null)
+                    && !self.steps.is_exceeded()
+                    && !is_opaque();
                 Truth::from(null != *negated)
             }
             Expression::XPath(xpath) => match self.fields.text_body() {
@@ -200,7 +227,7 @@ impl<'a> Evaluation<'a> {
                 Literal::Float(value) => Operand::Float(*value),
                 Literal::Text(text) => Operand::Text(Cow::Borrowed(text)),
             },
-            Expression::Field(name) => self.fields.field(name).into(),
+            Expression::Field(name) => self.field(name).into(),
             Expression::Negate(operand) => match self.number(&self.operand(operand)) {
                 Some(Operand::Integer(value)) => Operand::Integer(value.wrapping_neg()),
                 Some(Operand::Float(value)) => Operand::Float(-value),
@@ -226,7 +253,9 @@ impl<'a> Evaluation<'a> {
         match (self.number(&left), self.number(right)) {
             (Some(left), Some(right)) => calculate(operator, &left, &right),
             _ => match (operator, left) {
-                (Arithmetic::Add, Operand::Text(text)) => join(text, right),
+                (Arithmetic::Add, Operand::Text(text)) if self.steps.take_bytes(text.len()) => {
+                    join(text, right)
+                }
                 _ => Operand::Null,
             },
         }
@@ -237,7 +266,9 @@ impl<'a> Evaluation<'a> {
         match operand {
             Operand::Integer(value) => Some(Operand::Integer(*value)),
             Operand::Float(value) => Some(Operand::Float(*value)),
-            Operand::Text(text) if self.converts_text => spelt_number(text),
+            Operand::Text(text) if self.converts_text && self.steps.take(text.len()) => {
+                spelt_number(text)
+            }
             _ => None,
         }
     }
@@ -252,7 +283,8 @@ impl<'a> Evaluation<'a> {
         let order = match (left, right) {
             (Operand::Null, _) | (_, Operand::Null) => return Truth::Unknown,
             (Operand::Text(left), Operand::Text(right)) if comparison.is_ordering() => {
-                Some(left.encode_utf16().cmp(right.encode_utf16()))
+                let is_allowed = self.steps.take(left.len().min(right.len()));
+                is_allowed.then(|| left.encode_utf16().cmp(right.encode_utf16()))
             }
             (Operand::Text(left), Operand::Text(right)) => equal_or_unordered(left == right),
             (Operand::Boolean(left), Operand::Boolean(right)) => Some(left.cmp(right)),

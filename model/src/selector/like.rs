@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The patterns of `LIKE`: `%` is any sequence of characters, `_` any one character.
 
+use super::steps::Steps;
+
 /// A compiled pattern. Matching takes no memory and, unless `_` stands between many repeats, time linear in the text:
-/// the stretches between `%` have no freedom, so the leftmost place where each fits is as good as any other.
+/// the stretches between `%` have no freedom, so the leftmost place where each fits is as good as any other. It gives up when
+/// its steps are spent.
 #[derive(Debug, PartialEq)]
 pub(super) struct LikePattern {
     /// what the text starts with
@@ -64,20 +67,20 @@ impl LikePattern {
         LikePattern { start, middle, end }
     }
 
-    pub fn matches(&self, text: &str) -> bool {
-        let Some(mut rest) = after(&self.start, text) else {
+    pub fn matches(&self, text: &str, steps: &Steps) -> bool {
+        let Some(mut rest) = after(&self.start, text, steps) else {
             return false;
         };
         let Some(end) = &self.end else {
             return rest.is_empty();
         };
         for stretch in &self.middle {
-            match find(stretch, rest) {
+            match find(stretch, rest, steps) {
                 Some(behind) => rest = behind,
                 None => return false,
             }
         }
-        ends_with(end, rest)
+        steps.take(end.len()) && ends_with(end, rest)
     }
 }
 
@@ -89,11 +92,13 @@ fn finish_text(stretches: &mut [Vec<Piece>], text: &mut String) {
 }
 
 /// What follows `stretch` at the very start of `text`.
-fn after<'t>(stretch: &[Piece], text: &'t str) -> Option<&'t str> {
+fn after<'t>(stretch: &[Piece], text: &'t str, steps: &Steps) -> Option<&'t str> {
     stretch.iter().try_fold(text, |rest, piece| match piece {
-        Piece::Text(literal) => rest.strip_prefix(&**literal),
+        Piece::Text(literal) => steps
+            .take_bytes(literal.len())
+            .then(|| rest.strip_prefix(&**literal))?,
         Piece::AnyCharacter => {
-            let mut characters = rest.chars();
+            let mut characters = steps.take(1).then(|| rest.chars())?;
             characters.next().map(|_| characters.as_str())
         }
     })
@@ -114,14 +119,20 @@ fn ends_with(stretch: &[Piece], text: &str) -> bool {
 }
 
 /// What follows the leftmost place in `text` where `stretch` fits.
-fn find<'t>(stretch: &[Piece], text: &'t str) -> Option<&'t str> {
+fn find<'t>(stretch: &[Piece], text: &'t str, steps: &Steps) -> Option<&'t str> {
     let mut candidate = text;
     loop {
         if let Some(Piece::Text(literal)) = stretch.first() {
-            candidate = &candidate[candidate.find(&**literal)?..];
+            let found = candidate.find(&**literal);
+            // The search first analyses the literal, and may then advance byte by byte.
+            steps.take((literal.len() + found.unwrap_or(candidate.len())) / 4);
+            candidate = &candidate[found?..];
         }
-        if let Some(rest) = after(stretch, candidate) {
+        if let Some(rest) = after(stretch, candidate, steps) {
             return Some(rest);
+        }
+        if steps.is_exceeded() {
+            return None;
         }
         let mut characters = candidate.chars();
         characters.next()?;
@@ -131,17 +142,20 @@ fn find<'t>(stretch: &[Piece], text: &'t str) -> Option<&'t str> {
 
 #[cfg(test)]
 mod tests {
-    use super::LikePattern;
+    use super::{LikePattern, Steps};
 
     #[track_caller]
     fn check(pattern: &str, escape: Option<char>, matching: &[&str], other: &[&str]) {
         let compiled = LikePattern::new(pattern, escape);
         for text in matching {
-            assert!(compiled.matches(text), "{pattern:?} should match {text:?}");
+            assert!(
+                compiled.matches(text, &Steps::default()),
+                "{pattern:?} should match {text:?}"
+            );
         }
         for text in other {
             assert!(
-                !compiled.matches(text),
+                !compiled.matches(text, &Steps::default()),
                 "{pattern:?} should not match {text:?}"
             );
         }

@@ -29,6 +29,7 @@ pub mod no_local;
 mod parser;
 #[doc(hidden)]
 pub mod required_role;
+mod steps;
 mod xpath;
 
 pub use error::{Reason, SelectorError};
@@ -40,6 +41,8 @@ use lexer::Lexer;
 use parser::Parser;
 use std::cell::Cell;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use steps::Steps;
 
 /// The longest selector text accepted, in bytes. Generated `IN` lists of several thousand ids fit; a peer cannot make
 /// the broker keep and walk an expression of megabytes for every message.
@@ -49,6 +52,9 @@ pub const MAX_LENGTH: usize = 256 * 1024;
 /// stack a peer can make the broker use; hand-written selectors stay under ten, generated chains of `AND` and `OR`
 /// count as one level whatever their length.
 pub const MAX_DEPTH: usize = 200;
+
+/// The steps in one unit of [`Selector::take_work`].
+const STEPS_PER_UNIT: u64 = 128;
 
 /// One value a selector can see. A missing or null property is `None` in [`Fields::field`].
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -76,6 +82,12 @@ pub trait Fields {
         false
     }
 
+    /// How many fields a lookup may have to pass.
+    #[doc(hidden)]
+    fn count(&self) -> usize {
+        0
+    }
+
     /// The body that `XPATH` reads: that of a text message, unless it is a large message.
     fn text_body(&self) -> Option<&[u8]> {
         None
@@ -85,7 +97,8 @@ pub trait Fields {
 /// A parsed selector, ready to be evaluated any number of times; cloning shares it.
 ///
 /// *Invariants*: nests at most [`MAX_DEPTH`] levels; evaluation never fails and never allocates, with two exceptions:
-/// `+` with a text operand joins texts, into at most 64 KiB, and `XPATH` parses the body.
+/// `+` with a text operand joins texts, into at most 64 KiB, and `XPATH` parses the body. Its work on one message is
+/// bounded, and beyond the bound the outcome is UNKNOWN.
 ///
 /// Two selectors are equal when their texts are.
 #[derive(Debug, Clone)]
@@ -98,6 +111,8 @@ struct Parsed {
     text: Box<str>,
     condition: Expression,
     converts_text: bool,
+    /// The steps of costly evaluations since [`Selector::take_work`].
+    steps: AtomicU64,
 }
 
 impl Selector {
@@ -124,6 +139,7 @@ impl Selector {
             text: text.into(),
             condition,
             converts_text: prefixes.converts_text,
+            steps: AtomicU64::new(0),
         };
         Ok(Some(Selector {
             parsed: Arc::new(parsed),
@@ -137,12 +153,41 @@ impl Selector {
 
     /// Whether the selector is TRUE for these fields; FALSE and UNKNOWN both do not select.
     pub fn matches(&self, fields: &dyn Fields) -> bool {
-        self.evaluation(fields).selects(&self.parsed.condition)
+        let evaluation = self.evaluation(fields);
+        evaluation.selects(&self.parsed.condition) & self.is_within_bound(&evaluation)
     }
 
     /// The three-valued outcome that [`matches`](Self::matches) reduces to a boolean.
     pub fn evaluate(&self, fields: &dyn Fields) -> Truth {
-        self.evaluation(fields).truth(&self.parsed.condition)
+        let evaluation = self.evaluation(fields);
+        let truth = evaluation.truth(&self.parsed.condition);
+        if self.is_within_bound(&evaluation) {
+            truth
+        } else {
+            Truth::Unknown
+        }
+    }
+
+    /// The work of the costly evaluations since the last call, in units of about half a microsecond. A caller that evaluates
+    /// many messages charges it to its budget. An ordinary selector has none.
+    #[doc(hidden)]
+    #[inline]
+    pub fn take_work(&self) -> usize {
+        match self.parsed.steps.load(Ordering::Relaxed) {
+            0 => 0,
+            _ => (self.parsed.steps.swap(0, Ordering::Relaxed) / STEPS_PER_UNIT) as usize,
+        }
+    }
+
+    /// Records the steps of a finished evaluation.
+    #[inline]
+    fn is_within_bound(&self, evaluation: &Evaluation<'_>) -> bool {
+        // A step of XPath visits a node.
+        let steps = evaluation.steps.spent() + 16 * evaluation.xpath_steps.get();
+        if steps >= 4 * STEPS_PER_UNIT {
+            self.parsed.steps.fetch_add(steps, Ordering::Relaxed);
+        }
+        !evaluation.steps.is_exceeded()
     }
 
     fn evaluation<'a>(&self, fields: &'a dyn Fields) -> Evaluation<'a> {
@@ -150,6 +195,8 @@ impl Selector {
             fields,
             converts_text: self.parsed.converts_text,
             xpath_steps: Cell::new(0),
+            steps: Steps::default(),
+            lookups: Cell::default(),
         }
     }
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The selector language, clause by clause of JMS 2.0 §3.8.1 and of Artemis's manual, chapter "Filter Expressions".
 
+mod bounds;
 mod mutation;
 
 use hind_model::selector::{
