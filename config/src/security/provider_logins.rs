@@ -44,6 +44,10 @@ pub struct OidcLogin {
     /// The accepted values of `aud`; empty: any.
     pub audiences: Vec<String>,
     pub required_claims: Vec<String>,
+    /// For the path of a claim, the values of which it must have one.
+    pub required_values: BTreeMap<String, Vec<String>>,
+    /// Replaces the discovery of `jwks_uri`.
+    pub keys_url: Option<String>,
     /// Never empty.
     pub identity_paths: Vec<String>,
     pub roles_paths: Vec<String>,
@@ -102,6 +106,8 @@ impl Options<'_> {
             "issuer",
             "audience",
             "requiredClaims",
+            "requiredClaimValues",
+            "jwksUri",
             "identityPaths",
             "rolesPaths",
             "roleMapping",
@@ -123,7 +129,16 @@ impl Options<'_> {
         let issuers = self.filled_list("issuer");
         let issuers = issuers.unwrap_or_else(|| vec![provider.url.clone()]);
         let audiences = self.filled_list("audience").unwrap_or_default();
-        if self.text("audience").is_none() {
+        let required_values = self.required_values();
+        let keys_url = match self.text("jwksUri") {
+            Some(_) => Some(self.provider("jwksUri")?.url),
+            None => None,
+        };
+        // These claims name the application too.
+        let names_client = ["aud", "azp", "client_id", "appid", "cid"]
+            .iter()
+            .any(|it| required_values.contains_key(*it));
+        if self.text("audience").is_none() && !names_client {
             self.warn(
                 "audience",
                 "is not set, so the provider's tokens for any other application are accepted too",
@@ -147,6 +162,8 @@ impl Options<'_> {
             issuers: issuers.iter().map(|it| without_slash(it)).collect(),
             audiences,
             required_claims: list(required.as_deref().unwrap_or("aud, iss, sub, azp, exp")),
+            required_values,
+            keys_url,
             identity_paths: identity_paths.unwrap_or_else(|| list("sub")),
             roles_paths: list(&self.text("rolesPaths").unwrap_or_default()),
             role_mapping: self.role_mapping(),
@@ -258,17 +275,26 @@ impl Options<'_> {
         Some(items)
     }
 
+    fn required_values(&mut self) -> BTreeMap<String, Vec<String>> {
+        let mut required = BTreeMap::<_, Vec<_>>::new();
+        for item in list(&self.text("requiredClaimValues").unwrap_or_default()) {
+            match pair(&item) {
+                Some((path, value)) => required.entry(path).or_default().push(value),
+                None => self.refuse(
+                    "requiredClaimValues",
+                    &format!("has '{item}', which is not claim=value"),
+                ),
+            }
+        }
+        required
+    }
+
     fn role_mapping(&mut self) -> BTreeMap<String, String> {
         let mut mapping = BTreeMap::new();
         for item in list(&self.text("roleMapping").unwrap_or_default()) {
-            match item
-                .split_once('=')
-                .map(|(from, to)| (from.trim(), to.trim()))
-            {
-                Some((from, to)) if !from.is_empty() && !to.is_empty() => {
-                    mapping.insert(from.to_owned(), to.to_owned());
-                }
-                _ => self.warn(
+            match pair(&item) {
+                Some((from, to)) => drop(mapping.insert(from, to)),
+                None => self.warn(
                     "roleMapping",
                     &format!("ignores '{item}', which is not tokenRole=localRole"),
                 ),
@@ -298,6 +324,13 @@ impl Options<'_> {
 fn list(text: &str) -> Vec<String> {
     let items = text.split(',').map(str::trim).filter(|it| !it.is_empty());
     items.map(str::to_owned).collect()
+}
+
+/// The two sides of `a=b`, unless one is empty.
+fn pair(item: &str) -> Option<(String, String)> {
+    let (left, right) = item.split_once('=')?;
+    let (left, right) = (left.trim(), right.trim());
+    (!left.is_empty() && !right.is_empty()).then(|| (left.to_owned(), right.to_owned()))
 }
 
 /// `None` unless the URL is usable.
@@ -370,6 +403,8 @@ mod tests {
                 format!("{OIDC} audience=\" , \""),
                 "audience of OIDCLoginModule is empty",
             ),
+            (format!("{OIDC} requiredClaimValues=typ"), "not claim=value"),
+            (format!("{OIDC} jwksUri=keys"), "must be an http"),
             (format!("{OIDC} audiance=hind"), "did you mean audience?"),
             (
                 format!("{OIDC} requireOAuth2MTLS=yes"),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `ureq` with Hind's certificate checks, and without a proxy or redirects.
+//! `ureq` with Hind's certificate checks, and without redirects. Only a request that names a proxy uses one.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use ureq::config::Config;
 use ureq::http::Uri;
 use ureq::unversioned::resolver::{self, DefaultResolver, ResolvedSocketAddrs};
 use ureq::unversioned::transport::{
-    Buffers, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout, TcpConnector,
-    Transport, TransportAdapter,
+    Buffers, ConnectProxyConnector, ConnectionDetails, Connector, Either, LazyBuffers, NextTimeout,
+    TcpConnector, Transport, TransportAdapter,
 };
 use ureq::{Agent, Error};
 
@@ -46,7 +46,10 @@ fn with_resolver(
         .max_idle_connections(IDLE_CONNECTIONS_MAX)
         .max_idle_connections_per_host(IDLE_CONNECTIONS_MAX)
         .proxy(None);
-    let connector = ().chain(TcpConnector::default()).chain(TlsConnector(client));
+    let connector =
+        ().chain(ConnectProxyConnector::default())
+            .chain(TcpConnector::default())
+            .chain(TlsConnector(client));
     Agent::with_parts(config.build(), connector, resolver)
 }
 

@@ -6,3 +6,5 @@
 pub mod agent;
 #[doc(hidden)]
 pub mod kubernetes;
+#[doc(hidden)]
+pub mod proxy;

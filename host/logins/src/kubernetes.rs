@@ -18,7 +18,7 @@ use serde_json::Value;
 
 use crate::login_modules::{Surroundings, log_reload_failure};
 use crate::oidc::jwt::Jwt;
-use crate::provider::{self, TOKEN_BYTES_MAX};
+use crate::provider::{self, TOKEN_BYTES_MAX, quoted};
 use crate::request_queue::RequestQueue;
 
 #[derive(Debug)]
@@ -81,8 +81,16 @@ impl KubernetesModule {
         let status = client.review(token, &self.options.audiences);
         *self.client.lock() = client;
         // As in Artemis, a token that the server does not know leaves the decision to the other modules.
-        let Some((user, mut roles)) = account(&status?, &self.options.audiences)? else {
-            let problem = Some("the Kubernetes API server does not accept it".to_owned());
+        let status = status?;
+        let Some((user, mut roles)) = account(&status, &self.options.audiences)? else {
+            // An authenticator may repeat the token in its reason.
+            let reason = status["error"].as_str().filter(|it| !it.contains(token));
+            let reason = reason
+                .map(|it| format!(": {}", quoted(it)))
+                .unwrap_or_default();
+            let problem = Some(format!(
+                "the Kubernetes API server does not accept it{reason}"
+            ));
             return Ok(Reply {
                 problem,
                 ..Answer::Ignored.into()

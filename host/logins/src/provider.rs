@@ -2,7 +2,7 @@
 //! Requests to the provider of a login module, with limits on their time and on the size of their answers.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use base64::Engine;
@@ -10,27 +10,33 @@ use base64::engine::general_purpose::STANDARD;
 use hind_config::security::authentication::{Answer, Reason};
 use hind_config::security::provider_logins::Provider;
 use hind_connections::login_verdict::Reply;
+use hind_connections::token;
 use hind_http_client::agent;
+use hind_http_client::proxy::Proxies;
 use hind_tls::{Client, Options, Pem};
 use serde_json::Value;
-use ureq::http::Request;
+use ureq::Body;
+use ureq::http::{Request, Response, Uri};
 
 use crate::login_modules::Surroundings;
 
 /// The longest password that is taken for a token or sent to a provider.
 pub(crate) const TOKEN_BYTES_MAX: usize = 32 << 10;
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
+/// How much of a text from a token or a provider is logged.
+const QUOTED_CHARS_MAX: usize = 200;
 
 /// An HTTP client that follows no redirect. Its requests block.
 #[derive(Debug)]
 pub(crate) struct ProviderClient {
     agent: ureq::Agent,
+    proxies: Proxies,
     timeout: Duration,
 }
 
 impl ProviderClient {
     /// # Errors
-    /// `caCertificate` cannot be used.
+    /// `caCertificate` or the proxy cannot be used.
     pub(crate) fn open(provider: &Provider, surroundings: &Surroundings<'_>) -> io::Result<Self> {
         let tls = match (&provider.ca_certificate, surroundings.tls) {
             (Some(file), _) => Ok(trusting(&surroundings.folder.join(file))?),
@@ -41,6 +47,7 @@ impl ProviderClient {
         };
         Ok(Self {
             agent: agent::resolving_agent(provider.timeout, tls),
+            proxies: Proxies::from_variables(surroundings.variables).map_err(io::Error::other)?,
             timeout: provider.timeout,
         })
     }
@@ -55,30 +62,70 @@ impl ProviderClient {
         authorization: Option<&str>,
         body: Option<&Value>,
     ) -> Result<(u16, Value), String> {
-        let mut request = Request::get(url)
-            .header("Accept", "application/json")
+        let uri = url.parse::<Uri>().map_err(|error| error.to_string())?;
+        let body = body.map(Value::to_string);
+        let start = Instant::now();
+        let mut response = self.run(&uri, authorization, body.as_deref(), None);
+        // A server may close an idle connection just as it is used again (RFC 9112, 9.5). A check changes nothing, so it can be
+        // repeated.
+        if response.as_ref().is_err_and(is_closed) {
+            let left = self.timeout.saturating_sub(start.elapsed());
+            response = self.run(&uri, authorization, body.as_deref(), Some(left));
+        }
+        let answer = response.and_then(|mut response| {
+            let content = response
+                .body_mut()
+                .with_config()
+                .limit(ANSWER_BYTES_MAX)
+                .read_to_vec()?;
+            // The parser refuses 128 levels of nesting.
+            Ok((
+                response.status().as_u16(),
+                serde_json::from_slice(&content).unwrap_or_default(),
+            ))
+        });
+        answer.map_err(|error| match self.proxies.of(&uri) {
+            Some(proxy) => format!(
+                "{} (through the proxy {}:{})",
+                self.describe(&error),
+                proxy.host(),
+                proxy.port()
+            ),
+            None => self.describe(&error),
+        })
+    }
+
+    /// `retry_limit` is the time that is left for a second attempt, which takes a new connection.
+    fn run(
+        &self,
+        uri: &Uri,
+        authorization: Option<&str>,
+        body: Option<&str>,
+        retry_limit: Option<Duration>,
+    ) -> Result<Response<Body>, ureq::Error> {
+        // Kubernetes serves its keys only with the second type.
+        let mut request = Request::get(uri)
+            .header("Accept", "application/json, application/jwk-set+json")
             .header("User-Agent", concat!("hind/", env!("CARGO_PKG_VERSION")));
         if let Some(authorization) = authorization {
             request = request.header("Authorization", authorization);
         }
-        let response = match body {
-            Some(body) => {
-                let request = request
-                    .method("POST")
-                    .header("Content-Type", "application/json");
-                request.body(body.to_string()).map(|it| self.agent.run(it))
-            }
-            None => request.body(()).map(|it| self.agent.run(it)),
-        };
-        let response = response.map_err(|error| error.to_string())?;
-        let mut response = response.map_err(|error| self.describe(&error))?;
-        let content = response.body_mut().with_config().limit(ANSWER_BYTES_MAX);
-        let content = content
-            .read_to_vec()
-            .map_err(|error| self.describe(&error))?;
-        // The parser refuses 128 levels of nesting.
-        let content = serde_json::from_slice(&content).unwrap_or_default();
-        Ok((response.status().as_u16(), content))
+        if body.is_some() {
+            request = request
+                .method("POST")
+                .header("Content-Type", "application/json");
+        }
+        let config = self.agent.configure_request(request.body(())?);
+        let mut config = config.proxy(self.proxies.of(uri).cloned());
+        if let Some(limit) = retry_limit {
+            config = config
+                .timeout_global(Some(limit))
+                .max_idle_age(Duration::ZERO);
+        }
+        match body {
+            Some(body) => self.agent.run(config.build().map(|()| body)),
+            None => self.agent.run(config.build()),
+        }
     }
 
     fn describe(&self, error: &ureq::Error) -> String {
@@ -88,6 +135,11 @@ impl ProviderClient {
             other => other.to_string(),
         }
     }
+}
+
+fn is_closed(error: &ureq::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, UnexpectedEof};
+    matches!(error, ureq::Error::Io(it) if matches!(it.kind(), BrokenPipe | ConnectionAborted | ConnectionReset | UnexpectedEof))
 }
 
 /// A client that trusts the certificates in a PEM or DER file.
@@ -122,6 +174,15 @@ pub(crate) fn pem(der: &[u8]) -> String {
 /// A URL as a log may show it: its query may hold a secret.
 pub(crate) fn shown(url: &str) -> &str {
     url.split('?').next().unwrap_or(url)
+}
+
+/// A text from outside as a log may show it.
+pub(crate) fn quoted(text: &str) -> String {
+    let text: String = token::redacted(text)
+        .chars()
+        .take(QUOTED_CHARS_MAX)
+        .collect();
+    format!("{text:?}")
 }
 
 /// The items of a JSON array of strings.

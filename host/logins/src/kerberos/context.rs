@@ -42,10 +42,11 @@ impl Acceptor<'_> {
     /// Why the token is refused, for the log.
     pub fn accept(&self, token: &[u8]) -> Result<(Context, Option<Vec<u8>>), String> {
         let request = Request::read(token).ok_or("the token is no Kerberos 5 request")?;
-        let ticket =
-            Ticket::read(&self.decrypt_ticket(&request)?).ok_or("the ticket is malformed")?;
+        let (plain, service) = self.decrypt_ticket(&request)?;
+        let ticket = Ticket::read(&plain).ok_or("the ticket is malformed")?;
         let client = ticket.client.clone();
-        let accepted = self.accept_ticket(&request, ticket);
+        let checked = self.check_ticket(&ticket, service).map_err(str::to_owned);
+        let accepted = checked.and_then(|()| self.accept_ticket(&request, ticket));
         accepted.map_err(|why| format!("client {client}: {why}"))
     }
 
@@ -54,7 +55,6 @@ impl Acceptor<'_> {
         request: &Request<'_>,
         ticket: Ticket,
     ) -> Result<(Context, Option<Vec<u8>>), String> {
-        self.check_ticket(&ticket)?;
         let session_key = ticket.session_key.ok_or(WEAK_SESSION_KEY)?;
         let cipher = request.authenticator.cipher;
         let plain = session_key.decrypt(AUTHENTICATOR_USAGE, cipher);
@@ -68,8 +68,10 @@ impl Acceptor<'_> {
         Ok((Context { client, protection }, reply))
     }
 
+    /// Also returns the principal of the key, because the name in a request is not protected.
+    ///
     /// The version in a ticket only orders the keys: keytabs from Active Directory often state another one.
-    fn decrypt_ticket(&self, request: &Request<'_>) -> Result<Vec<u8>, String> {
+    fn decrypt_ticket(&self, request: &Request<'_>) -> Result<(Vec<u8>, &Principal), String> {
         let (service, ticket) = (&request.service, request.ticket);
         let kind = EncryptionType::of(ticket.kind).ok_or_else(|| {
             format!(
@@ -77,12 +79,14 @@ impl Acceptor<'_> {
                 ticket.kind
             )
         })?;
-        let fits =
-            |it: &&Entry| it.key.kind() == kind && (self.is_bound || it.principal == *service);
+        let fits = |it: &&Entry| {
+            it.key.kind() == kind && (self.is_bound || it.principal.is_same_service(service))
+        };
         let mut keys = Vec::from_iter(self.keys.iter().filter(fits));
         keys.sort_by_key(|it| (Some(it.version) != ticket.key_version, !it.version));
         let mut tried = keys.iter().take(CANDIDATES_MAX);
-        let plain = tried.find_map(|it| it.key.decrypt(TICKET_USAGE, ticket.cipher));
+        let plain = tried
+            .find_map(|it| Some((it.key.decrypt(TICKET_USAGE, ticket.cipher)?, &it.principal)));
         plain.ok_or_else(|| {
             let (version, kind) = (ticket.key_version.unwrap_or(0), ticket.kind);
             format!(
@@ -92,7 +96,7 @@ impl Acceptor<'_> {
         })
     }
 
-    fn check_ticket(&self, ticket: &Ticket) -> Result<(), &'static str> {
+    fn check_ticket(&self, ticket: &Ticket, service: &Principal) -> Result<(), &'static str> {
         let has = |flag| ticket.flags & flag != 0;
         if ticket.end + self.skew < self.now {
             Err("the ticket has expired")
@@ -100,7 +104,7 @@ impl Acceptor<'_> {
             Err("the ticket is not valid yet. Check the clocks of the broker and the KDC")
         } else if has(Ticket::ANONYMOUS) {
             Err("the ticket is anonymous")
-        } else if ticket.has_transited && !has(Ticket::TRANSITED_POLICY_CHECKED) {
+        } else if !has(Ticket::TRANSITED_POLICY_CHECKED) && !is_hierarchical(ticket, service) {
             Err("the ticket has passed through realms that the KDC has not checked")
         } else {
             Ok(())
@@ -126,6 +130,24 @@ impl Acceptor<'_> {
             Recorded::Replayed => Err("the request is a replay".to_owned()),
         }
     }
+}
+
+/// Whether the ticket has only passed through parents of the client's and the service's realms, which RFC 4120 (1.2) trusts by
+/// default. Active Directory never marks a path as checked.
+fn is_hierarchical(ticket: &Ticket, service: &Principal) -> bool {
+    let mut realm = String::new();
+    // An empty name stands for the hierarchy itself, and a final dot for the preceding name [RFC 4120 3.3.3.2].
+    ticket
+        .transited
+        .split(',')
+        .filter(|it| !it.is_empty())
+        .all(|name| {
+            if !name.ends_with('.') {
+                realm.clear();
+            }
+            realm.insert_str(0, name);
+            ticket.client.is_within(&realm) || service.is_within(&realm)
+        })
 }
 
 /// The protection of the context, and the reply of a mutual authentication.

@@ -41,8 +41,8 @@ pub(super) struct Ticket {
     /// `None`: it is of an unsupported type.
     pub session_key: Option<Key>,
     pub client: Principal,
-    /// The client's realm trusts the service's only through further realms.
-    pub has_transited: bool,
+    /// The realms between the client's and the service's, as the ticket encodes them.
+    pub transited: String,
     pub start: u64,
     pub end: u64,
 }
@@ -96,7 +96,7 @@ impl Ticket {
             flags: fields.flags(0)?,
             session_key: key(&fields, 1)?,
             client: principal(&fields, 2, 3)?,
-            has_transited: !fields.sequence(4)?.octets(1)?.is_empty(),
+            transited: String::from_utf8_lossy(fields.sequence(4)?.octets(1)?).into_owned(),
             start: start.to_unix_duration().as_secs(),
             end: fields.time(7)?.to_unix_duration().as_secs(),
         })

@@ -28,9 +28,21 @@ impl Principal {
         })
     }
 
-    /// Whether login.config means this principal by `written`, which may lack the realm.
+    /// Whether login.config means this service by `written`, which may lack the realm.
     pub fn is_named(&self, written: &str) -> bool {
-        written == self.name || written == self.to_string()
+        written.eq_ignore_ascii_case(&self.name) || written.eq_ignore_ascii_case(&self.to_string())
+    }
+
+    /// Active Directory ignores the case of a service's name, and writes the client's spelling into a ticket.
+    pub fn is_same_service(&self, other: &Self) -> bool {
+        self.name.eq_ignore_ascii_case(&other.name) && self.realm.eq_ignore_ascii_case(&other.realm)
+    }
+
+    /// Whether its realm is `realm` or a subdomain of it.
+    pub fn is_within(&self, realm: &str) -> bool {
+        let (own, realm) = (self.realm.to_ascii_uppercase(), realm.to_ascii_uppercase());
+        own.strip_suffix(&realm)
+            .is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
     }
 }
 

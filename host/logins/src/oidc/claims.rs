@@ -9,8 +9,7 @@ use hind_connections::login_verdict::{Expiry, Reply};
 use serde_json::Value;
 
 use super::jwt::{self, Jwt};
-use super::quoted;
-use crate::provider::strings;
+use crate::provider::{quoted, strings};
 
 /// The reply that the token earns if its signature is valid. `certificate` is the client's, in DER.
 pub(super) fn check(
@@ -28,6 +27,7 @@ pub(super) fn check(
     {
         return Err(format!("it lacks the claim {name} (requiredClaims)"));
     }
+    check_values(options, token)?;
     let end = token.time("exp")?.map(|it| it + options.clock_skew);
     if end.is_some_and(|end| end <= now) {
         return Err("it has expired".to_owned());
@@ -99,6 +99,29 @@ fn check_parties(options: &OidcLogin, claims: &Value) -> Result<(), String> {
     Ok(())
 }
 
+fn check_values(options: &OidcLogin, token: &Jwt) -> Result<(), String> {
+    for (path, accepted) in &options.required_values {
+        let is_accepted = |text: &str| accepted.iter().any(|it| it == text);
+        let has_value = match token.claim(path) {
+            // RFC 8693, 4.2; Entra calls the claim `scp`.
+            Value::String(words) if matches!(&**path, "scope" | "scp") => {
+                words.split(' ').any(is_accepted)
+            }
+            Value::String(text) => is_accepted(text),
+            Value::Array(items) => items.iter().filter_map(Value::as_str).any(is_accepted),
+            other @ (Value::Bool(_) | Value::Number(_)) => is_accepted(&other.to_string()),
+            Value::Null | Value::Object(_) => false,
+        };
+        if !has_value {
+            return Err(format!(
+                "its claim {path} is not {} (requiredClaimValues)",
+                accepted.join(" or ")
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// RFC 8705 calls the thumbprint `x5t#S256`, and Artemis `x5t#256`.
 fn check_binding(
     options: &OidcLogin,
@@ -122,7 +145,8 @@ fn check_binding(
     }
 }
 
-/// The names at all `paths`. Each must lead to an array of strings, or to a string, which `split` divides.
+/// The names at all `paths`. Each must lead to an array of strings, or to a string, which `split` divides. A path that ends
+/// in `?` may lead to nothing.
 fn names(
     token: &Jwt,
     paths: &[String],
@@ -131,7 +155,11 @@ fn names(
 ) -> Result<Vec<String>, String> {
     let mut names = Vec::new();
     for path in paths {
-        let claim = token.claim(path);
+        let optional = path.strip_suffix('?');
+        let claim = token.claim(optional.unwrap_or(path));
+        if claim.is_null() && optional.is_some() {
+            continue;
+        }
         let found = claim.as_str().map(split).or_else(|| strings(claim));
         let found = found
             .ok_or_else(|| format!("it has no string or array of strings at {path} ({option})"))?;

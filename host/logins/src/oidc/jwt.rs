@@ -64,15 +64,18 @@ impl Jwt {
     }
 
     /// The claim at a path of names with dots between them, or null. A name may contain dots itself, as a URL does.
-    pub(crate) fn claim(&self, mut path: &str) -> &Value {
-        let mut value = &self.claims;
-        while value.get(path).is_none()
-            && let Some((first, rest)) = path.split_once('.')
-        {
-            (value, path) = (&value[first], rest);
-        }
-        &value[path]
+    pub(crate) fn claim(&self, path: &str) -> &Value {
+        at_path(&self.claims, path).unwrap_or(&Value::Null)
     }
+}
+
+fn at_path<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
+    let mut splits = path
+        .match_indices('.')
+        .map(|(at, _)| (&path[..at], &path[at + 1..]));
+    value
+        .get(path)
+        .or_else(|| splits.find_map(|(first, rest)| at_path(value.get(first)?, rest)))
 }
 
 /// The parser refuses 128 levels of nesting.

@@ -12,8 +12,7 @@ use serde_json::Value;
 use tokio::sync::watch;
 
 use super::key_set::KeySet;
-use super::quoted;
-use crate::provider::{self, ProviderClient};
+use crate::provider::{self, ProviderClient, quoted};
 
 /// The shortest pause between two fetches.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);
@@ -119,7 +118,8 @@ impl KeyCache {
     }
 
     fn download(&self) -> Result<(String, KeySet), String> {
-        let known = self.state.borrow().url.clone();
+        let known = self.options.keys_url.clone();
+        let known = known.or_else(|| self.state.borrow().url.clone());
         let url = known.map_or_else(|| self.discover(), Ok)?;
         let keys = self.get(&url).and_then(|document| KeySet::read(&document));
         let keys = keys.map_err(|error| format!("{}: {error}", quoted(provider::shown(&url))))?;

@@ -88,10 +88,7 @@ impl Key {
         }
         let (kind, public) = match text("kty")? {
             "RSA" => ("RSA", rsa(text("n")?, text("e")?)?),
-            "EC" => (
-                text("crv")?,
-                DecodingKey::from_ec_components(text("x")?, text("y")?).ok()?,
-            ),
+            "EC" => (text("crv")?, point(text("crv")?, text("x")?, text("y")?)?),
             "OKP" => (
                 text("crv")?,
                 DecodingKey::from_ed_components(text("x")?).ok()?,
@@ -130,14 +127,28 @@ impl Key {
     }
 }
 
-/// Some providers write the numbers with padding, or with Java's leading zero byte.
+/// Some providers write numbers with padding, with Java's leading zero byte, or without the leading zeros of a coordinate.
+fn number(text: &str) -> Option<Vec<u8>> {
+    let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()?;
+    Some(Vec::from_iter(bytes.into_iter().skip_while(|it| *it == 0)))
+}
+
 fn rsa(modulus: &str, exponent: &str) -> Option<DecodingKey> {
-    let number = |text: &str| {
-        let bytes = URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()?;
-        Some(Vec::from_iter(bytes.into_iter().skip_while(|it| *it == 0)))
-    };
     Some(DecodingKey::from_rsa_raw_components(
         &number(modulus)?,
         &number(exponent)?,
     ))
+}
+
+fn point(curve: &str, x: &str, y: &str) -> Option<DecodingKey> {
+    let length: usize = match curve {
+        "P-384" => 48,
+        "P-521" => 66,
+        _ => 32,
+    };
+    let coordinate = |text| {
+        let bytes = number(text)?;
+        Some(URL_SAFE_NO_PAD.encode([vec![0; length.checked_sub(bytes.len())?], bytes].concat()))
+    };
+    DecodingKey::from_ec_components(&coordinate(x)?, &coordinate(y)?).ok()
 }

@@ -12,20 +12,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use hind_config::security::authentication::Answer;
+use hind_config::security::authentication::{Answer, Reason};
 use hind_config::security::provider_logins::OidcLogin;
 use hind_connections::login::Applicant;
 use hind_connections::login_verdict::{Pending, Reply, Resume};
-use hind_connections::token;
 
 use self::jwt::Jwt;
 use self::key_cache::KeyCache;
 use self::key_set::Signature;
 use crate::login_modules::Surroundings;
-use crate::provider::{self, ProviderClient};
-
-/// How much of a text from a token or a provider is logged.
-const QUOTED_CHARS_MAX: usize = 200;
+use crate::provider::ProviderClient;
 
 #[derive(Debug)]
 pub(crate) struct OidcModule {
@@ -52,11 +48,13 @@ impl OidcModule {
         };
         let token = match Jwt::parse(password) {
             Ok(token) => token,
-            Err(problem) => return Ok(refusal(problem)),
+            // It may be the right password for another module.
+            Err(problem) => return Ok(unaccepted(Reason::UnknownUser, problem)),
         };
         let reply = match self.check_claims(&token, applicant) {
             Ok(reply) => reply,
-            Err(problem) => return Ok(refusal(&problem)),
+            // It may be a token of another module's provider.
+            Err(problem) => return Ok(unaccepted(Reason::UnknownUser, &problem)),
         };
         match token.algorithm() {
             "none" if self.options.allows_unsigned && token.signature.is_empty() => {
@@ -101,27 +99,22 @@ impl OidcModule {
         match signature {
             Signature::Valid => reply,
             Signature::Invalid => refusal("its signature is wrong"),
-            Signature::UnknownKey if self.cache.has_failed() => {
-                refusal("its key is unknown, and the provider's keys cannot be fetched")
-            }
+            Signature::UnknownKey if self.cache.has_failed() => unaccepted(
+                Reason::NoDirectory,
+                "its key is unknown, and the provider's keys cannot be fetched",
+            ),
             Signature::UnknownKey => refusal("it is signed with none of the provider's keys"),
         }
     }
 }
 
 fn refusal(problem: &str) -> Reply {
-    let problem = Some(problem.to_owned());
-    Reply {
-        problem,
-        ..provider::refusal()
-    }
+    unaccepted(Reason::WrongPassword, problem)
 }
 
-/// A text from outside as a log may show it.
-fn quoted(text: &str) -> String {
-    let text: String = token::redacted(text)
-        .chars()
-        .take(QUOTED_CHARS_MAX)
-        .collect();
-    format!("{text:?}")
+fn unaccepted(reason: Reason, problem: &str) -> Reply {
+    Reply {
+        problem: Some(problem.to_owned()),
+        ..Answer::No(reason).into()
+    }
 }

@@ -3,7 +3,10 @@
 
 use std::time::Duration;
 
-use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
+use aws_lc_rs::rand::SystemRandom;
+use aws_lc_rs::signature::{
+    ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair,
+};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hind_config::security::login_chain::Module;
@@ -184,6 +187,47 @@ fn the_claims_decide_the_user_and_the_roles() {
 }
 
 #[test]
+fn a_path_may_be_optional_and_a_claim_may_need_a_value() {
+    let values = r#"requiredClaimValues="typ=a, typ=b, scope=mq, ok=true""#;
+    let rows = [
+        (
+            r#"rolesPaths="roles?, a.b.c""#,
+            json!({"a": {"x": 1}, "a.b": {"c": ["r"]}}),
+            "ann[r]",
+        ),
+        (
+            r#"rolesPaths="roles?""#,
+            json!({"roles": 1}),
+            "it has no string or array",
+        ),
+        (
+            values,
+            json!({"typ": "b", "scope": "x mq", "ok": true}),
+            "ann[]",
+        ),
+        (
+            values,
+            json!({"typ": ["c", "a"], "scope": ["mq"], "ok": "true"}),
+            "ann[]",
+        ),
+        (
+            values,
+            json!({"typ": "a b", "scope": "mq", "ok": true}),
+            "its claim typ is not a or b",
+        ),
+        (
+            values,
+            json!({"typ": "a", "scope": "mq"}),
+            "its claim ok is not true",
+        ),
+    ];
+    for (more, claims, expected) in rows {
+        let found = outcome(more, &json!({}), &claims);
+        assert!(found.starts_with(expected), "{more} {claims}: {found}");
+    }
+}
+
+#[test]
 fn a_token_of_another_type_or_with_critical_extensions_is_refused() {
     let of = |header| outcome("", &header, &json!({}));
     assert_eq!(of(json!({"typ": "application/AT+JWT"})), "ann[]");
@@ -228,6 +272,26 @@ fn a_key_verifies_only_with_its_algorithm_and_use() {
         );
     }
     assert!(KeySet::read(&json!({"keys": vec![0; 101]})).is_err());
+}
+
+#[test]
+fn a_coordinate_without_its_leading_zero_or_with_a_further_one_verifies() {
+    let mut keys = std::iter::repeat_with(|| {
+        EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).expect("a key")
+    });
+    let key = keys
+        .find(|it| it.public_key().as_ref()[1] == 0)
+        .expect("one in 256");
+    let point = key.public_key().as_ref();
+    let (x, y) = (&point[2..33], [&[0], &point[33..]].concat());
+    let jwk = json!({"kty": "EC", "crv": "P-256", "kid": "k", "x": URL_SAFE_NO_PAD.encode(x), "y": URL_SAFE_NO_PAD.encode(y)});
+    let mut token = Jwt::parse(&token(&json!({"alg": "ES256"}), &json!({}))).expect("a JWT");
+    let signature = key
+        .sign(&SystemRandom::new(), token.signed.as_bytes())
+        .expect("a signature");
+    token.signature = URL_SAFE_NO_PAD.encode(signature);
+    let keys = KeySet::read(&json!({"keys": [jwk]})).expect("a key set");
+    assert_eq!(keys.verify(&token), Signature::Valid);
 }
 
 #[test]
