@@ -94,11 +94,11 @@ impl TraceExport {
         Some(export)
     }
 
-    /// The URL without its password and query, for logs.
+    /// The scheme and the server, for logs. The rest of the URL may hold a secret.
     pub fn shown_url(&self) -> String {
         let (scheme, rest) = self.url.split_once("://").unwrap_or(("", &self.url));
         let rest = rest.rsplit('@').next().unwrap_or_default();
-        let rest = rest.split(['?', '#']).next().unwrap_or_default();
+        let rest = rest.split(['/', '?', '#']).next().unwrap_or_default();
         format!("{scheme}://{}", rest.escape_debug())
     }
 }
@@ -383,7 +383,7 @@ mod tests {
         assert_eq!(export.sampler, Sampler::new(false, 0.25));
         assert_eq!(
             format!("{export:?}"),
-            r#"TraceExport { url: "https://c/v1/traces", .. }"#
+            r#"TraceExport { url: "https://c", .. }"#
         );
     }
 }

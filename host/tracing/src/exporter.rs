@@ -89,6 +89,12 @@ impl Drop for Exporter {
     }
 }
 
+/// Up to a quarter of `pause`, so that the brokers of one receiver do not all try again at once.
+fn jitter(pause: Duration) -> Duration {
+    let [random] = entropy::bytes().unwrap_or_default();
+    pause * u32::from(random) / 1024
+}
+
 struct Export {
     receiver: Receiver,
     options: TraceExport,
@@ -111,7 +117,9 @@ impl Export {
             otlp::request(resource, &batch, origin, &mut request);
             let count = batch.drain(..).count();
             if let Err(failure) = self.post(&request) {
-                lost += count;
+                lost += failure
+                    .rejected
+                    .map_or(count, |it| it.min(count as u64) as usize);
                 self.log_failure(&failure, lost);
                 if !self.queue.pause_until(Instant::now()) {
                     return;
@@ -137,7 +145,7 @@ impl Export {
                 return Ok(());
             };
             let pause = pauses.next().filter(|_| failure.is_temporary);
-            let pause = pause.map(|own| failure.retry_after.unwrap_or(own));
+            let pause = pause.map(|own| failure.retry_after.unwrap_or(own) + jitter(own));
             if !pause.is_some_and(|it| self.queue.pause_until(Instant::now() + it)) {
                 return Err(failure);
             }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Writes the wire format of Protocol Buffers, for field numbers below 16.
+//! The wire format of Protocol Buffers. Only field numbers below 16 are written.
 
 const VARINT: u8 = 0;
 const FIXED_64: u8 = 1;
 const DELIMITED: u8 = 2;
+const FIXED_32: u8 = 5;
 
 /// Appends fields to a buffer.
 #[derive(Debug)]
@@ -51,6 +52,39 @@ impl Writer<'_> {
     }
 }
 
+/// The value of a field that has been read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Field<'a> {
+    Integer(u64),
+    Bytes(&'a [u8]),
+}
+
+/// The first field with this number; `None` if the message has none, or is malformed before it.
+pub(crate) fn field(mut message: &[u8], number: u64) -> Option<Field<'_>> {
+    loop {
+        let key = take_varint(&mut message)?;
+        let value = match (key & 7) as u8 {
+            VARINT => Field::Integer(take_varint(&mut message)?),
+            FIXED_64 => Field::Bytes(message.split_off(..8)?),
+            FIXED_32 => Field::Bytes(message.split_off(..4)?),
+            DELIMITED => {
+                let length = usize::try_from(take_varint(&mut message)?).ok()?;
+                Field::Bytes(message.split_off(..length)?)
+            }
+            _ => return None,
+        };
+        if key >> 3 == number {
+            return Some(value);
+        }
+    }
+}
+
+fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
+    let last = bytes.iter().take(10).position(|it| *it < 0x80)?;
+    let groups = bytes.split_off(..=last)?.iter().rev();
+    Some(groups.fold(0, |value, it| value << 7 | u64::from(it & 0x7F)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -63,6 +97,23 @@ mod tests {
             Writer(&mut nested).nested(3, |it| it.0.extend_from_slice(&content));
             Writer(&mut plain).bytes(3, &content);
             assert!(nested == plain, "{length}");
+        }
+    }
+
+    #[test]
+    fn a_field_is_read_after_others_but_not_from_a_cut_or_changed_message() {
+        let mut message = Vec::new();
+        let mut writer = Writer(&mut message);
+        writer.fixed_64(3, 1);
+        writer.integer(1, u64::MAX);
+        writer.bytes(2, &[7; 200]);
+        assert_eq!(field(&message, 1), Some(Field::Integer(u64::MAX)));
+        assert_eq!(field(&message, 2), Some(Field::Bytes(&[7; 200])));
+        for at in 0..message.len() {
+            assert_eq!(field(&message[..at], 2), None, "cut at {at}");
+            let mut changed = message.clone();
+            changed[at] ^= 0x80;
+            assert_eq!(field(&changed, 4), None, "changed at {at}");
         }
     }
 
