@@ -7,6 +7,8 @@ use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::address::stamps::Stamps;
 use hind_model::security::rates::RateSettings;
+use hind_model::security::rights::AccessRules;
+use hind_model::settings::matches::PLACEHOLDERS;
 use hind_model::settings::{Audit, ClusterSettings, DivertDeployment, Matches, MessageRbac};
 
 use hind_model::ha::cluster::Cluster;
@@ -21,7 +23,7 @@ use crate::broker::colocated::Colocation;
 use crate::broker::connection_routers::{self, ConnectionRouter, RouterContext};
 use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
-use crate::broker::discovery_groups::DiscoveryGroups;
+use crate::broker::discovery_groups::{self, DiscoveryGroups};
 use crate::broker::history::Histories;
 use crate::broker::jmx::Jmx;
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
@@ -31,12 +33,13 @@ use crate::broker::management::Reported;
 use crate::broker::network_check::NetworkCheck;
 use crate::broker::paging::{self, Limits};
 use crate::broker::plugins::BrokerPlugins;
+use crate::broker::safeguards::{self, PasswordRecipients};
 use crate::broker::security_settings::{self, SecuritySettings};
 use crate::broker::{
     address_settings, cluster_connections, diverts, forwarding, ha_policy, lone_pair, metrics,
     network_check, passive_note, plugins, rate_limits,
 };
-use crate::error::{ConfigError, Effective, Findings, Position};
+use crate::error::{ConfigError, Effective, Findings, Level, Position};
 use crate::security::secrets::Codec;
 use crate::traces::TraceExport;
 use crate::vocabulary::Vocabulary;
@@ -87,6 +90,12 @@ pub struct Settings {
     /// How fast users may send, and whether wrong passwords are throttled.
     #[doc(hidden)]
     pub rates: RateSettings,
+    /// The switches of Hind's own permission checks.
+    #[doc(hidden)]
+    pub access: AccessRules,
+    /// Which brokers may get the cluster password itself.
+    #[doc(hidden)]
+    pub password_recipients: PasswordRecipients,
     /// The wildcard syntax of addresses.
     pub wildcards: WildcardSyntax,
     /// Settings and permissions of addresses whose name is a UUID are looked up under this prefix.
@@ -179,9 +188,7 @@ pub(crate) fn read(
         variables,
     };
     let ha_policy = ha_policy::read(core, &cluster, &connectors, context, findings);
-    if !matches!(ha_policy, HaPolicy::PrimaryOnly) && !persistence_enabled {
-        ha_policy::needs_persistence(core, findings);
-    }
+    ha_policy::check_persistence(core, &ha_policy, persistence_enabled, findings);
     let network_check = network_check::read(core, &ha_policy, findings);
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
@@ -225,6 +232,8 @@ pub(crate) fn read(
         address_settings: address_settings::read(core, findings),
         security: security_settings::read(core, findings),
         rates: rate_limits::read(core, findings),
+        access: safeguards::access_rules(core, findings),
+        password_recipients: PasswordRecipients::read(core, findings),
         wildcards,
         literal_match_markers,
         uuid_namespace,
@@ -272,7 +281,7 @@ fn cluster(
         for fault in findings.errors.split_off(earlier) {
             match fault.element.as_str() {
                 "connector-ref" => findings.tolerate(&fault, "the cluster is formed without it"),
-                "group-address" | "group-port" => {
+                "group-address" | "group-port" | discovery_groups::ENABLED => {
                     findings.tolerate(&fault, "the group is not used")
                 }
                 _ => findings.error(fault),
@@ -316,6 +325,17 @@ fn patterns(
             if let Err(reason) = Matches::new(wildcards, markers).insert(&pattern.value, ()) {
                 let error = ConfigError::new(&pattern.position, "match", reason.to_string());
                 findings.error(error.expected(format!("nothing after {}", wildcards.any_words)));
+            }
+            let is_misplaced = |word: &str| {
+                PLACEHOLDERS
+                    .iter()
+                    .any(|it| word.contains(it) && word != *it)
+            };
+            if one == "security-setting"
+                && pattern.value.split(wildcards.delimiter).any(is_misplaced)
+            {
+                let text = "{user} and {clientId} stand for a name only as a whole word of an address; here they are ordinary text";
+                findings.note(Level::Warn, &pattern.position, "match", text.to_owned());
             }
         }
     }

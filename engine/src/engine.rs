@@ -42,6 +42,7 @@ mod mqtt;
 mod outgoing;
 mod query;
 mod reload;
+mod rights;
 mod scale_down;
 mod scan;
 mod send;
@@ -341,6 +342,9 @@ impl Engine {
                 ticket,
                 turn,
             ),
+            Command::Rights(rights) => self.change_rights(from, *rights, turn),
+            Command::GivenName(name) => self.note_given_name(from, name),
+            Command::Peer(session, role) => self.cx.set_role(from, session, role),
             Command::Meet(member) => self.management.request_of_node(NodeRequest::Meet(member)),
             Command::MeetInGroup(member, group) => {
                 (self.management).request_of_node(NodeRequest::MeetInGroup(*member, group))

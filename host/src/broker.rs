@@ -14,6 +14,7 @@ use hind_connections::connection::SharedContext;
 use hind_connections::connection::reattach::Names;
 use hind_connections::deferred::DeferredEffects;
 use hind_connections::login::LoginChecker;
+use hind_connections::login_recheck::Rechecks;
 use hind_connections::peer::Peers;
 use hind_connections::peer::cluster;
 use hind_connections::rate_limits::RateLimits;
@@ -243,7 +244,12 @@ fn context(
         Arc::clone(&backlog),
         Arc::clone(peers.queue()),
     );
+    let turn = Arc::new(turn);
+    let secured = settings.filter(|it| it.security.enabled);
+    let rechecked = secured.filter(|it| it.access.rechecks);
     let context = SharedContext {
+        is_secured: secured.is_some(),
+        rechecks: rechecked.map(|it| Rechecks::new(it.security.invalidation_interval, &turn)),
         rates: RateLimits::new(management.into()),
         throttle,
         refused_connections: parking_lot::Mutex::default(),
@@ -252,7 +258,7 @@ fn context(
         routing: OnceLock::new(),
         serves: watch::Sender::new(false),
         clock,
-        turn: Arc::new(turn),
+        turn,
         backlog,
         login: Arc::new(LoginChecker::new(options.login.clone())),
         files: tokio::sync::Mutex::default(),

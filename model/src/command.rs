@@ -21,6 +21,7 @@ use crate::id::{
 };
 use crate::message::{LargeBody, Message, Qos};
 use crate::outgoing::{OutgoingId, Report};
+use crate::security::rights::{PeerRole, Rights};
 use crate::security::user::Identity;
 use crate::site::SiteCommand;
 use crate::terminus::TerminusCommand;
@@ -60,6 +61,15 @@ pub enum Command {
     /// A report about a link to another site.
     #[doc(hidden)]
     Site(SiteCommand),
+    /// The host has checked a login again, with another result.
+    #[doc(hidden)]
+    Rights(Box<Rights>),
+    /// An open session is another broker's. It follows the session's handshake, and precedes its work.
+    #[doc(hidden)]
+    Peer(SessionId, PeerRole),
+    /// The name that the client gave in its latest login, if the login modules made another user of it.
+    #[doc(hidden)]
+    GivenName(Option<Arc<str>>),
 }
 
 /// A command for a session, which has one user and owns consumers and transactions.

@@ -68,6 +68,9 @@ pub enum Event {
     /// The addresses of all other brokers of this node, running or not. Only a new AMQP connection is told.
     #[doc(hidden)]
     OtherBrokers(Arc<[Arc<str>]>),
+    /// Only this connection is closed, for this reason. [`Event::Stopping`] follows.
+    #[doc(hidden)]
+    Dismissed(&'static str),
     /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }
@@ -303,6 +306,9 @@ pub enum Refusal {
     /// Another stream consumer of the address has this name.
     #[doc(hidden)]
     StreamConsumerInUse(Arc<str>),
+    /// The credentials were not checked, and the client may try again; holds the reason.
+    #[doc(hidden)]
+    LoginUnavailable(&'static str),
 }
 
 impl fmt::Display for Refusal {
@@ -399,6 +405,7 @@ impl fmt::Display for Refusal {
                 "Address {address} keeps no history, so it cannot be read as a stream; set history-enabled for it"
             ),
             Self::StreamConsumerInUse(name) => write!(f, "Stream consumer {name} is in use"),
+            Self::LoginUnavailable(why) => write!(f, "Cannot check the login now: {why}"),
             Self::Stopping => f.write_str("the broker is stopping"),
             Self::StorageFailure => f.write_str("the broker's storage has failed"),
         }

@@ -114,6 +114,11 @@ pub trait Connection: Send + fmt::Debug {
         let _ = guard;
     }
 
+    /// The peer has proved the cluster password. It sends [`PROVED_PASSWORD`](crate::security::login::PROVED_PASSWORD) in
+    /// its place.
+    #[doc(hidden)]
+    fn admit_member(&mut self) {}
+
     /// The kind of the [`Login`] that the machine has just requested.
     #[doc(hidden)]
     fn login_proof(&self) -> Proof {

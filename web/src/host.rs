@@ -9,19 +9,28 @@ use hind_model::security::user::{Credentials, Identity};
 
 use crate::broker::Pending;
 
+/// Why credentials were not checked.
+#[doc(hidden)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Unchecked {
+    /// Too many were wrong. The client must wait for so long.
+    Throttled(Duration),
+    /// A login module cannot reach its server.
+    Unavailable,
+}
+
 /// The server's services for one connection.
 pub trait Host: Send + Sync {
     /// Asks the login modules, with the connection's certificate if it has one. `None` if they refuse.
     fn authenticate(&self, credentials: Credentials) -> Pending<'_, Option<Identity>>;
 
-    /// As [`Self::authenticate`], for credentials that may be a guess. After too many wrong ones they are not checked, and the
-    /// error is how long the client must wait. `forwarded` is the client that a proxy names.
+    /// As [`Self::authenticate`], for credentials that may be a guess. `forwarded` is the client that a proxy names.
     #[doc(hidden)]
     fn attempt<'a>(
         &'a self,
         credentials: &'a Credentials,
         _forwarded: Option<IpAddr>,
-    ) -> Pending<'a, Result<Option<Identity>, Duration>> {
+    ) -> Pending<'a, Result<Option<Identity>, Unchecked>> {
         Box::pin(async { Ok(self.authenticate(credentials.clone()).await) })
     }
 

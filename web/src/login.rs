@@ -15,7 +15,7 @@ use http::{HeaderValue, Method, StatusCode};
 
 use crate::console::{self, TOKEN_FIELD};
 use crate::cookies::{Cookies, LOGIN, SESSION};
-use crate::host::Arrival;
+use crate::host::{Arrival, Unchecked};
 use crate::security::{forwarded_client, header, is_foreign_form, is_same_token};
 use crate::session::{Session, Sessions};
 use crate::{Request, Response, reply};
@@ -38,6 +38,8 @@ enum Refusal {
     Role,
     /// The credentials were not checked. The client may try again after this many seconds.
     Throttled(u64),
+    /// A login module cannot reach its server.
+    Unavailable,
 }
 
 impl Refusal {
@@ -46,6 +48,7 @@ impl Refusal {
         match self {
             Self::Credentials => Some("the login modules refused the credentials"),
             Self::Role => Some("the user has none of the roles in HAWTIO_ROLES"),
+            Self::Unavailable => Some("a login module cannot reach its server"),
             Self::Throttled(_) => None,
         }
     }
@@ -57,18 +60,22 @@ impl Refusal {
                 "This user has none of the console's roles (HAWTIO_ROLES in etc/artemis.profile)."
                     .to_owned()
             }
+            Self::Unavailable => "The login cannot be checked now. Try again later.".to_owned(),
             Self::Throttled(seconds) => {
                 format!("Too many failed logins. Try again in {seconds} s.")
             }
         }
     }
 
-    /// Tells a throttled client when to try again.
+    /// Tells a client whose credentials were not checked when to try again.
     fn with_retry_after(self, mut response: Response) -> Response {
-        if let Self::Throttled(seconds) = self {
-            *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
-            response.headers_mut().insert(RETRY_AFTER, seconds.into());
-        }
+        let (status, seconds) = match self {
+            Self::Throttled(seconds) => (StatusCode::TOO_MANY_REQUESTS, seconds),
+            Self::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, 5),
+            Self::Credentials | Self::Role => return response,
+        };
+        *response.status_mut() = status;
+        response.headers_mut().insert(RETRY_AFTER, seconds.into());
         response
     }
 }
@@ -111,7 +118,7 @@ impl Logins {
         let credentials = credentials.unwrap_or_default();
         let outcome = self.attempt(&credentials, request, arrival).await;
         outcome.map_err(|refusal| match refusal {
-            Refusal::Throttled(_) => {
+            Refusal::Throttled(_) | Refusal::Unavailable => {
                 let text = reply::text(StatusCode::TOO_MANY_REQUESTS, &refusal.advice());
                 refusal.with_retry_after(text).into()
             }
@@ -199,7 +206,10 @@ impl Logins {
         let host = arrival.host;
         let outcome = match host.attempt(credentials, forwarded_client(request)).await {
             Ok(identity) => self.admit(identity),
-            Err(wait) => Err(Refusal::Throttled(wait.as_secs_f64().ceil() as u64)),
+            Err(Unchecked::Throttled(wait)) => {
+                Err(Refusal::Throttled(wait.as_secs_f64().ceil() as u64))
+            }
+            Err(Unchecked::Unavailable) => Err(Refusal::Unavailable),
         };
         if let Some(reason) = outcome.as_ref().err().and_then(|refusal| refusal.reason()) {
             host.refused(credentials.user.as_deref(), reason).await;

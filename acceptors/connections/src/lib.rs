@@ -17,9 +17,13 @@ pub mod connector;
 pub mod deferred;
 pub mod login;
 #[doc(hidden)]
+pub mod login_recheck;
+#[doc(hidden)]
 pub mod login_throttle;
 #[doc(hidden)]
 pub mod login_verdict;
+#[doc(hidden)]
+pub mod member_proof;
 #[doc(hidden)]
 pub mod outgoing;
 pub mod peer;

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::Semaphore;
 
-use crate::login_verdict::{Accepted, Denial, Expiry, Reply, Resume, Verdict};
+use crate::login_verdict::{Accepted, Basis, Denial, Expiry, Reply, Resume, Verdict};
 use crate::runtime::mailbox::Mailbox;
 use crate::session_permits::SessionPermits;
 use crate::token;
@@ -91,6 +91,12 @@ pub trait Authenticator: Send + Sync {
     #[doc(hidden)]
     fn decide(&self, applicant: &Applicant, _proof: Proof, _replies: &mut Vec<Reply>) -> Verdict {
         self.check(applicant).into()
+    }
+
+    /// What the login of this applicant, who was admitted as `user`, depends on. It is called on a thread that may block.
+    #[doc(hidden)]
+    fn basis(&self, _applicant: &Applicant, _user: &str) -> Basis {
+        Basis::Fixed
     }
 
     /// The mechanism GSSAPI for the service in this entry of login.config.
@@ -245,7 +251,11 @@ impl LoginChecker {
             credentials: login.credentials,
             certificate,
         };
-        let (ticket, takes_over) = (login.ticket, login.takes_over);
+        let ticket = login.ticket;
+        let (proof, takes_over) = match proof {
+            Proof::WithoutSession => (Proof::Ordinary, None),
+            proof => (proof, Some(login.takes_over)),
+        };
         let is_refuted = match login.exchanged {
             Some(End::Refuted) => true,
             Some(End::ByCertificate) => applicant.certificate.is_none(),
@@ -269,9 +279,8 @@ impl LoginChecker {
             let found = match is_refuted {
                 true => Some(Err(Denial::Wrong)),
                 false => {
-                    checker
-                        .authenticate(applicant, proof, Some(&connection))
-                        .await
+                    let found = checker.authenticate(applicant, proof, Some(&connection));
+                    found.await.map(|it| it.result)
                 }
             };
             let Some(found) = found else { return };
@@ -283,27 +292,28 @@ impl LoginChecker {
                 }
                 Err(denial) => {
                     rejected(user.clone(), denial);
-                    tokio::time::sleep(checker.options.failure_delay).await;
-                    let subject = certificate.map(|it| it.subject().to_owned());
-                    let refusal = Refusal::NotAuthenticated { user, subject };
-                    if let Some(mailbox) = connection.upgrade() {
-                        answer(&mailbox, Event::Refused(Some(ticket), refusal));
-                    }
+                    let refusal =
+                        denial.refusal(user, certificate.map(|it| it.subject().to_owned()));
+                    refuse(&connection, ticket, refusal, checker.options.failure_delay).await;
                 }
             }
         });
     }
 
-    /// Applies the session limit to an authenticated user.
+    /// Applies the session limit to an authenticated user, unless `takes_over` is `None`: then the login opens no session.
     fn admit(
         &self,
         mailbox: &Mailbox,
         ticket: Ticket,
         accepted: Accepted,
-        takes_over: Option<Arc<str>>,
+        takes_over: Option<Option<Arc<str>>>,
         admitted: impl FnOnce(&Mailbox, Option<Expiry>),
     ) {
-        let event = match self.options.seats.take(accepted.identity, takes_over) {
+        let identity = match takes_over {
+            Some(takes_over) => self.options.seats.take(accepted.identity, takes_over),
+            None => Ok(accepted.identity),
+        };
+        let event = match identity {
             Ok(identity) => {
                 admitted(mailbox, accepted.expiry);
                 Event::LoggedIn(ticket, identity)
@@ -315,12 +325,12 @@ impl LoginChecker {
 
     /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
     /// leave grow the queue without limit.
-    async fn authenticate(
+    pub(crate) async fn authenticate(
         self: &Arc<Self>,
         applicant: Applicant,
         proof: Proof,
         connection: Option<&Weak<Mailbox>>,
-    ) -> Option<Result<Accepted, Denial>> {
+    ) -> Option<Checked> {
         let slots = match applicant.credentials.password.as_deref() {
             Some(password) if token::is_jwt(password) => &self.token_slots,
             _ => &self.slots,
@@ -343,19 +353,31 @@ impl LoginChecker {
                 tokio::task::spawn_blocking(move || (checker.ask_modules(&mut check), check));
             let asked = asked.await;
             drop(slot);
-            match asked {
-                Ok((Verdict::Accepted(accepted), _)) => return Some(Ok(accepted)),
+            let (result, replies) = match asked {
+                Ok((Verdict::Accepted(accepted), check)) => (Ok(accepted), check.replies),
                 Ok((Verdict::Pending(pending), rest)) => {
                     check = Check {
                         resume: Some(pending.await),
                         ..rest
-                    }
+                    };
+                    continue;
                 }
-                Ok((Verdict::Rejected, check)) => return Some(Err(Reply::denial(&check.replies))),
+                Ok((Verdict::Rejected, check)) => {
+                    (Err(Reply::denial(&check.replies)), check.replies)
+                }
                 // A panic in a login module rejects the login.
-                Err(_) => return Some(Err(Denial::Wrong)),
-            }
+                Err(_) => (Err(Denial::Wrong), Vec::new()),
+            };
+            let is_incomplete = Reply::is_incomplete(&replies);
+            return Some(Checked {
+                result,
+                is_incomplete,
+            });
         }
+    }
+
+    pub(crate) fn authenticator(&self) -> &dyn Authenticator {
+        &*self.options.authenticator
     }
 
     /// Authenticates a client of the web server, which holds no session permit. The caller delays a refusal by
@@ -364,10 +386,12 @@ impl LoginChecker {
     pub async fn identify(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Denial> {
         let accepted = match self.cached(&applicant, Proof::Ordinary) {
             Some(accepted) => accepted,
-            None => self
-                .authenticate(applicant, Proof::Ordinary, None)
-                .await
-                .ok_or(Denial::Unavailable)??,
+            None => {
+                self.authenticate(applicant, Proof::Ordinary, None)
+                    .await
+                    .ok_or(Denial::Unavailable)?
+                    .result?
+            }
         };
         Ok(accepted.identity)
     }
@@ -394,8 +418,13 @@ impl LoginChecker {
             .replies
             .extend(check.resume.take().map(|resume| resume()));
         let verdict = authenticator.decide(&check.applicant, check.proof, &mut check.replies);
-        if let Verdict::Accepted(accepted) = &verdict {
-            self.add_to_cache((&check.applicant, check.proof), accepted, generation);
+        let key = (&check.applicant, check.proof);
+        match &verdict {
+            Verdict::Accepted(accepted) => self.add_to_cache(key, accepted, generation),
+            Verdict::Rejected if !Reply::is_incomplete(&check.replies) => {
+                self.cache.lock().expire(key)
+            }
+            Verdict::Rejected | Verdict::Pending(_) => {}
         }
         verdict
     }
@@ -415,6 +444,26 @@ impl LoginChecker {
             let mut cache = self.cache.lock();
             cache.put(key, accepted.clone(), generation, self.options.cache_size);
         }
+    }
+}
+
+/// What the modules have decided.
+pub(crate) struct Checked {
+    pub result: Result<Accepted, Denial>,
+    /// A module could not reach its server, so even an accepted login may lack roles.
+    pub is_incomplete: bool,
+}
+
+/// Refuses a login after a delay, unless its connection has ended by then.
+pub(crate) async fn refuse(
+    connection: &Weak<Mailbox>,
+    ticket: Ticket,
+    refusal: Refusal,
+    delay: Duration,
+) {
+    tokio::time::sleep(delay).await;
+    if let Some(mailbox) = connection.upgrade() {
+        answer(&mailbox, Event::Refused(Some(ticket), refusal));
     }
 }
 
@@ -476,6 +525,15 @@ impl LoginCache {
     fn get(&self, key: CacheKey<'_>, generation: u64, age: Duration) -> Option<Accepted> {
         let found = self.logins.get(&self.fingerprint(key))?;
         (found.generation == generation && found.is_fresh(age)).then(|| found.accepted.clone())
+    }
+
+    /// The entry stays, because `order` names it.
+    fn expire(&mut self, key: CacheKey<'_>) {
+        let fingerprint = self.fingerprint(key);
+        if let Some(found) = self.logins.get_mut(&fingerprint) {
+            let (at, closes) = (SystemTime::UNIX_EPOCH, false);
+            found.accepted.expiry = Some(Expiry { at, closes });
+        }
     }
 
     fn put(&mut self, key: CacheKey<'_>, accepted: Accepted, generation: u64, capacity: usize) {

@@ -30,6 +30,8 @@ pub struct Attempt<'a> {
     pub realm: u64,
     /// It is another broker's greeting, which the failures of other users must not hold up.
     pub is_of_broker: bool,
+    /// It is a login at the web server, which refuses beyond a limit. So failures of other users at the acceptors do not count.
+    pub is_of_web: bool,
 }
 
 impl std::fmt::Debug for Attempt<'_> {
@@ -73,7 +75,19 @@ impl Scope {
     }
 }
 
-/// The refusal to check a password.
+impl Throttled {
+    /// How long a login waits before it is checked anyway, unless throttling is strict. The limits that users share are also
+    /// reached by many clients with an outdated password each, so their wait is below any client's timeout.
+    pub fn delay(self) -> Duration {
+        let delay_max = match self.scope {
+            Scope::Password | Scope::User => Duration::from_secs(5),
+            Scope::Client | Scope::Network => Duration::from_secs(2),
+        };
+        self.retry_after.min(delay_max)
+    }
+}
+
+/// A limit that an attempt has reached.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Throttled {
     /// The limit that has been reached.
@@ -90,11 +104,14 @@ pub struct Throttled {
 /// exact limits, do so for one attempt of a [network](Attempt::network) at a time.
 ///
 /// *Invariants*
-/// - Whether an attempt is refused does not depend on whether its password is right. Otherwise the refusal would answer a guess.
+/// - Unless it is strict, a limit ends one period after the last new wrong password.
+/// - Whether an attempt is throttled does not depend on whether its password is right. Otherwise that would answer a guess.
 /// - A repeated wrong password counts only against itself, so a client with an outdated one does not lock out its neighbours.
 /// - A success refills no bucket that a guesser uses.
 #[derive(Debug, Default)]
 pub struct LoginThrottle {
+    /// Failures that were checked beyond a limit count too.
+    pub is_strict: bool,
     hasher: RandomState,
     buckets: HashMap<u64, Bucket>,
     /// When each client last logged in as a user. For that user, it is exempt from the limits that it shares with others.
@@ -157,9 +174,9 @@ impl LoginThrottle {
             }
             let (free, period) = scope.limit();
             // Parallel attempts overdraw a bucket. With one password they are no further guesses.
-            let debt_max = match scope {
-                Scope::Password => period * free,
-                _ => DEBT_MAX,
+            let debt_max = match self.is_strict && *scope != Scope::Password {
+                true => DEBT_MAX,
+                false => period * free,
             };
             bucket.full_at = (bucket.full_at + period).min(now + debt_max);
         }
@@ -185,8 +202,8 @@ impl LoginThrottle {
                 (client, attempt.realm, attempt.user, attempt.password),
             ),
             Scope::User => self.hash(scope, (client, user())),
-            Scope::Client => self.hash(scope, client),
-            Scope::Network => self.hash(scope, attempt.network()),
+            Scope::Client => self.hash(scope, (client, attempt.is_of_web)),
+            Scope::Network => self.hash(scope, (attempt.network(), attempt.is_of_web)),
         }
     }
 
@@ -250,6 +267,7 @@ mod tests {
                 password,
                 realm: 0,
                 is_of_broker: user == "cluster",
+                is_of_web: false,
             };
             self.throttle.check(&attempt, self.now)?;
             match password {
@@ -350,6 +368,39 @@ mod tests {
         }
         assert_eq!(refusals.len(), 100 - 5 - 9);
         assert_eq!(refusals.iter().filter(|it| it.is_first).count(), 1);
+    }
+
+    #[test]
+    fn a_fleet_with_outdated_passwords_delays_a_new_client_briefly_and_only_until_each_is_known() {
+        for is_strict in [false, true] {
+            let mut logins = Logins::new();
+            logins.throttle.is_strict = is_strict;
+            for round in 0..10 {
+                for device in 0..1_000 {
+                    let (user, peer) = (device.to_string(), [192, 0, 2, 1].into());
+                    let attempt = Attempt {
+                        peer,
+                        forwarded: None,
+                        user: &user,
+                        password: &user,
+                        realm: 0,
+                        is_of_broker: false,
+                        is_of_web: false,
+                    };
+                    logins.throttle.failed(&attempt, logins.now);
+                }
+                let throttled = logins
+                    .attempt("192.0.2.1", &format!("new{round}"), RIGHT)
+                    .err();
+                let expected = (round < 3 || is_strict).then_some(true);
+                assert_eq!(
+                    throttled.map(|it| it.delay() <= Duration::from_secs(2)),
+                    expected,
+                    "{round}"
+                );
+                logins.now += Duration::from_secs(2);
+            }
+        }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::time::SystemTime;
 
 use hind_config::security::authentication::{Answer, Reason};
+use hind_model::event::Refusal;
 use hind_model::security::user::Identity;
 
 /// When the token of a login stops being accepted.
@@ -47,11 +48,18 @@ pub struct Reply {
 impl Reply {
     /// Why the modules that gave these replies have rejected a login.
     pub(crate) fn denial(replies: &[Self]) -> Denial {
-        let any = |reason| replies.iter().any(|it| it.answer == Answer::No(reason));
-        match any(Reason::NoDirectory) && !any(Reason::WrongPassword) {
+        let is_wrong = |it: &Self| it.answer == Answer::No(Reason::WrongPassword);
+        match Self::is_incomplete(replies) && !replies.iter().any(is_wrong) {
             true => Denial::Unavailable,
             false => Denial::Wrong,
         }
+    }
+
+    /// Whether a module could not reach its server.
+    pub(crate) fn is_incomplete(replies: &[Self]) -> bool {
+        replies
+            .iter()
+            .any(|it| it.answer == Answer::No(Reason::NoDirectory))
     }
 }
 
@@ -87,6 +95,32 @@ pub enum Denial {
     Wrong,
     /// They may be right: a module could not reach its server, and no other has found the password wrong.
     Unavailable,
+    /// They may be right: strict throttling has not let them be checked.
+    Throttled,
+}
+
+impl Denial {
+    /// The answer to the client. `subject` is that of its certificate.
+    pub(crate) fn refusal(self, user: Option<String>, subject: Option<String>) -> Refusal {
+        match self {
+            Self::Wrong => Refusal::NotAuthenticated { user, subject },
+            Self::Unavailable => Refusal::LoginUnavailable("a login service is unreachable"),
+            Self::Throttled => {
+                Refusal::LoginUnavailable("too many logins from this address have failed")
+            }
+        }
+    }
+}
+
+/// What can end the validity of a user's login.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Basis {
+    /// Nothing.
+    Fixed,
+    /// Only a change of the user's entries in the files, of which this is a hash.
+    Files(u64),
+    /// A provider, which has to be asked.
+    Provider,
 }
 
 impl fmt::Debug for Verdict {

@@ -29,7 +29,9 @@ use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+use crate::connector::proof::{Opening, Secret};
 use crate::login_throttle::SharedThrottle;
+use crate::member_proof;
 use crate::socket::Socket;
 pub use frames::Frames;
 pub use offers::Offer;
@@ -63,6 +65,7 @@ pub struct VoteServer {
     /// `None` in a witness, and in a broker that belongs to no replicated pair.
     own: Option<Arc<OwnAddress>>,
     offers: Offers,
+    secret: Option<Secret>,
     /// Throttles guesses of the cluster password.
     pub throttle: Arc<SharedThrottle>,
 }
@@ -75,6 +78,7 @@ impl VoteServer {
     pub fn open(options: VoteServerOptions, clock: Clock) -> io::Result<Self> {
         let voter = Voter::recovered(read(&options.path)?, clock.monotonic());
         Ok(Self {
+            secret: options.member.clone().map(Secret::new),
             options,
             throttle: Arc::default(),
             clock,
@@ -174,9 +178,22 @@ impl VoteServer {
 
     /// Reads the greeting; `None` if there is none, or its credentials are wrong.
     async fn welcome(&self, frames: &mut Frames) -> Option<Purpose> {
+        let mut is_proved = frames.socket.is_proved();
         let greeting = async {
             // A broken socket fails at the first read.
             let _ = frames.socket.tcp().set_nodelay(true);
+            // In a broker the acceptor has taken the proof. A witness has none.
+            let has_proof = loop {
+                match Opening::take(&mut frames.read) {
+                    Some(has_proof) => break has_proof,
+                    None => frames.read_more().await?,
+                };
+            };
+            if has_proof {
+                let secret = self.secret.as_ref()?;
+                member_proof::verify(&mut frames.socket, secret, &self.throttle, |_| false).await?;
+                is_proved = true;
+            }
             loop {
                 if let Some(greeting) = take_greeting(&mut frames.read).ok()? {
                     return Some(greeting);
@@ -188,7 +205,10 @@ impl VoteServer {
         let Some(known) = &self.options.member else {
             return Some(purpose);
         };
-        let (sent, is_right) = ((&*member.user, &*member.password), *known == member);
+        let (sent, is_right) = (
+            (&*member.user, &*member.password),
+            is_proved || *known == member,
+        );
         let is_welcome = self
             .throttle
             .admits_broker(frames.socket.peer_ip(), sent, is_right);

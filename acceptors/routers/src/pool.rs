@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use hind_config::broker::connection_routers::{Members, Policy, Pool};
 use hind_connections::connection::SharedContext;
+use hind_connections::connector::cluster_login::Dialled;
 use hind_connections::outgoing::searches::{self, Addresses};
 use hind_connections::socket::Socket;
 use hind_core::outgoing::readiness::{ProbeOptions, ReadinessProbe, TIMEOUT};
@@ -184,9 +185,9 @@ impl Check<'_> {
             router,
             ..
         } = self.monitor;
-        let (socket, clock) = (self.connect().await?, context.clock);
+        let (dialled, clock) = (self.connect().await?, context.clock);
         let options = ProbeOptions {
-            credentials: pool.credentials.clone(),
+            credentials: dialled.credentials(pool.credentials.clone()),
             management_address: MANAGEMENT_ADDRESS.into(),
             period: pool.check_period,
             counts_connections: self.monitor.counts_connections(),
@@ -194,7 +195,7 @@ impl Check<'_> {
         let unique = Uuid(entropy::bytes().map_err(|it| it.to_string())?).to_string();
         let (mut input, mut out) = (BytesMut::new(), Outbound::default());
         let probe = ReadinessProbe::new(options, unique, clock.now(), &mut out);
-        self.session = Some((socket, probe));
+        self.session = Some((dialled.socket, probe));
         loop {
             let (socket, probe) = self.session.as_mut().expect("it has just been set");
             write(socket, &mut out).await?;
@@ -216,15 +217,16 @@ impl Check<'_> {
         }
     }
 
-    async fn connect(&self) -> Result<Socket, String> {
+    async fn connect(&self) -> Result<Dialled, String> {
         let dialer = self.monitor.context.peers.dialer();
         let (address, parameters) = (&self.address, &self.connector.parameters);
-        let connecting = async {
+        let connect = move || async move {
             match self.monitor.pool.members {
                 Members::Static(_) => dialer.connect_with(address, parameters).await,
                 _ => dialer.connect_member(address, parameters).await,
             }
         };
+        let connecting = dialer.connect_core(address, &self.monitor.pool.credentials, connect);
         match timeout(TIMEOUT, connecting).await {
             Ok(connected) => connected.map_err(|error| error.to_string()),
             Err(_) => Err(format!("no connection within {TIMEOUT:?}")),

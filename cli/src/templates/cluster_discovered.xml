@@ -2,6 +2,10 @@
 
       <cluster-password>@{password}</cluster-password>
 
+      <!-- Hind brokers prove the password to each other without sending it. Artemis, and Hind before 0.4.0, need the password
+           itself. With "any" they get it even if only a broadcast names them, and so does whoever else broadcasts. -->
+      <cluster-password-sent-to>configured</cluster-password-sent-to>
+
       <broadcast-groups>
          <broadcast-group name="bg-group1">
             <group-address>231.7.7.7</group-address>

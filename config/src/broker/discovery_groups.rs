@@ -11,6 +11,8 @@ use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 use crate::xml::{Element, Source};
 
+/// The system property that turns discovery by UDP on or off.
+pub(crate) const ENABLED: &str = "artemis.discovery.enabled";
 /// The port of a Core acceptor that names none.
 const DEFAULT_PORT: u16 = 61_616;
 
@@ -29,10 +31,25 @@ impl DiscoveryGroups {
         findings: &mut Findings,
     ) -> Self {
         let named = udp_groups::named(core, "discovery-groups", "discovery-group", findings);
+        // Artemis 2.57 needs `true`. Here discovery stays on without the property, as in earlier releases.
+        let enabled = [ENABLED, "ARTEMIS_DISCOVERY_ENABLED"]
+            .into_iter()
+            .find_map(source.variables);
+        let is_disabled = enabled.is_some_and(|it| !it.trim().eq_ignore_ascii_case("true"));
         let group = |(name, element): (&str, &Element)| {
             let peers = if dns_groups::is_one(element) {
                 let port = cluster_port(core, name, connectors).unwrap_or(DEFAULT_PORT);
                 dns_groups::read(name, element, port, source, findings).map(Peers::Resolved)
+            } else if is_disabled {
+                let problem = format!(
+                    "{ENABLED} is false, so the discovery group {} cannot be used",
+                    shown(name)
+                );
+                let error = ConfigError::new(&element.position, ENABLED, problem);
+                findings.error(
+                    error.expected("static connectors, a <dns-name>, or the property set to true"),
+                );
+                None
             } else {
                 udp_groups::discovered(name, element, findings).map(Peers::Discovered)
             };

@@ -66,8 +66,16 @@ pub(crate) fn replacement_delay(core: &Element, findings: &mut Findings) -> Dura
 }
 
 /// Reports that replication needs persistence: without a journal the two brokers would share nothing.
-pub(crate) fn needs_persistence(core: &Element, findings: &mut Findings) {
-    if let Some(element) = core.child("persistence-enabled") {
+pub(crate) fn check_persistence(
+    core: &Element,
+    policy: &HaPolicy,
+    is_enabled: bool,
+    findings: &mut Findings,
+) {
+    if !is_enabled
+        && !matches!(policy, HaPolicy::PrimaryOnly)
+        && let Some(element) = core.child("persistence-enabled")
+    {
         let problem = "a replicated pair has nothing to replicate without a journal".to_owned();
         let error = ConfigError::new(&element.position, &element.name, problem);
         findings.error(error.expected("true"));

@@ -37,5 +37,7 @@ pub(crate) mod plugins;
 pub(crate) mod rate_limits;
 pub mod reload;
 pub mod resource_limits;
+#[doc(hidden)]
+pub mod safeguards;
 pub mod security_settings;
 pub(crate) mod udp_groups;

@@ -62,6 +62,8 @@ impl Settings {
             address_settings.put_history(pattern, *history);
         }
         address_settings.set_retention(self.histories.retention);
+        let mut security = self.matches(&self.security.matches);
+        security.set_access(self.access);
         EngineSettings {
             addresses: self
                 .addresses
@@ -71,7 +73,7 @@ impl Settings {
             diverts: self.diverts.clone(),
             address_settings,
             security_enabled: self.security.enabled,
-            security: self.matches(&self.security.matches),
+            security,
             populate_validated_user: self.security.populate_validated_user,
             reject_empty_validated_user: self.security.reject_empty_validated_user,
             max_queues: self.max_queues(),

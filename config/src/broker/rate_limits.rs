@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Hind's limits on rates: those in `<resource-limit-settings>`, `<role-limit-settings>` and `login-throttling-enabled`.
+//! Hind's limits on rates: those in `<resource-limit-settings>`, `<role-limit-settings>` and `login-throttling-…`.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
@@ -13,6 +13,7 @@ use crate::xml::reader::Reader;
 const MESSAGES: &str = "max-messages-per-second";
 const BYTES: &str = "max-bytes-per-second";
 const LOGIN_THROTTLING: &str = "login-throttling-enabled";
+const STRICT_THROTTLING: &str = "login-throttling-strict";
 
 pub(crate) fn read(core: &Element, findings: &mut Findings) -> RateSettings {
     RateSettings {
@@ -24,6 +25,8 @@ pub(crate) fn read(core: &Element, findings: &mut Findings) -> RateSettings {
         ),
         roles: settings(core, "role-limit-settings", "role-limit-setting", findings),
         is_login_throttle_off: !Reader::new(Some(core), "", findings).bool(LOGIN_THROTTLING, true),
+        is_login_throttle_strict: Reader::new(Some(core), "", findings)
+            .bool(STRICT_THROTTLING, false),
     }
 }
 
@@ -31,7 +34,7 @@ pub(crate) fn read(core: &Element, findings: &mut Findings) -> RateSettings {
 pub(crate) fn includes(value: &Effective) -> bool {
     matches!(
         value.name.rsplit('/').next(),
-        Some(MESSAGES | BYTES | LOGIN_THROTTLING)
+        Some(MESSAGES | BYTES | LOGIN_THROTTLING | STRICT_THROTTLING)
     )
 }
 

@@ -46,7 +46,7 @@ impl Settings {
         };
         waiting.retain(|element| match element.as_str() {
             "resource-limit-settings" => !self.session_limits().eq(anew.session_limits()),
-            "role-limit-settings" | "login-throttling-enabled" => false,
+            "role-limit-settings" | "login-throttling-enabled" | "login-throttling-strict" => false,
             element => !is_reloadable(element),
         });
         let applies =

@@ -8,6 +8,7 @@ use crate::security::login_config::{
 use crate::security::users::{UserTable, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The user tables of a realm's login modules, keyed by the files they were read from.
 #[derive(Debug, Clone, Default)]
@@ -23,6 +24,18 @@ impl Tables {
 
     pub fn get(&self, module: &PropertiesLogin) -> Option<&UserTable> {
         self.by_files.get(&key(module))
+    }
+
+    /// A hash that changes with the passwords and roles of these users.
+    #[doc(hidden)]
+    pub fn hash_of(&self, users: &[&str]) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        for table in self.by_files.values() {
+            users
+                .iter()
+                .for_each(|user| table.entries_of(user).hash(&mut hasher));
+        }
+        hasher.finish()
     }
 }
 

@@ -209,6 +209,12 @@ impl ScramUsers {
         keys.unwrap_or_else(|| Keys::decoy(hash, name, secret))
     }
 
+    /// Whether the users file has this user.
+    #[doc(hidden)]
+    pub fn contains(&self, name: &str) -> bool {
+        self.roles.contains_key(name)
+    }
+
     pub fn roles(&self, name: &str) -> &[String] {
         self.roles.get(name).map_or(&[], Vec::as_slice)
     }

@@ -191,6 +191,14 @@ pub enum Verdict<'a> {
 }
 
 impl UserTable {
+    /// The stored password and the roles of a user.
+    pub(super) fn entries_of(&self, user: &str) -> (Option<&str>, Option<&Vec<String>>) {
+        (
+            self.users.get(user).map(|it| &*it.password),
+            self.roles.get(user),
+        )
+    }
+
     pub fn new(files: &UserFiles) -> Self {
         let users = files.list().into_iter().map(|user| {
             let password = files.users.get(&user.name).unwrap_or_default().to_owned();

@@ -85,7 +85,11 @@ const HTTP_HEADER: &str = "nettyHttpHeader.";
 
 const WHILE_PASSIVE: &str = "whilePassive";
 /// Hind's own parameters. No file that Artemis starts on depends on a wrong value being ignored, so that is an error.
-const OWN: [&str; 2] = [WHILE_PASSIVE, "connectionAttemptsPerMinute"];
+const OWN: [&str; 3] = [
+    WHILE_PASSIVE,
+    "connectionAttemptsPerMinute",
+    "coreReattachWithoutLogin",
+];
 
 /// The two names of a connector's time limit. Only a broker connection applies it.
 pub(crate) const CONNECT_TIMEOUTS: [&str; 2] = ["connect-timeout-millis", "connectTimeoutMillis"];

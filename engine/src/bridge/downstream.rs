@@ -124,9 +124,21 @@ impl Bridges {
     ) {
         self.downstreams.refused.clear();
         for sender in self.downstreams.senders.values() {
-            if authorized(cx, *sender, &settings.downstream_roles).is_none() {
-                turn.events.push((*sender, Event::Stopping));
-            }
+            self.review_downstream(cx, *sender, settings, turn);
+        }
+    }
+
+    /// Closes a connection that has made a downstream, if its user may no longer do so.
+    pub(crate) fn review_downstream(
+        &self,
+        cx: &Context,
+        from: ConnectionId,
+        settings: &SiteSettings,
+        turn: &mut Turn<'_>,
+    ) {
+        let is_sender = || self.downstreams.senders.values().any(|it| *it == from);
+        if authorized(cx, from, &settings.downstream_roles).is_none() && is_sender() {
+            turn.events.push((from, Event::Stopping));
         }
     }
 }

@@ -98,7 +98,7 @@ impl Context {
         let result = session.authorize(&self.settings, permission, name);
         if result.is_err() {
             let user = session.identity.user.clone();
-            self.denials.add(&session.identity, permission, name);
+            self.denials.add(session, permission, name);
             self.note_denied(user, permission, name);
             self.authorizations.failed += 1;
         } else {
@@ -160,6 +160,38 @@ impl Context {
         self.authorize(from, session, permission, &name)
     }
 
+    /// With `temporary-queues-private`, checks that no other connection owns the queue of this name.
+    pub(crate) fn check_not_private(
+        &mut self,
+        (from, session): (ConnectionId, SessionId),
+        permission: Permission,
+        queue: &str,
+    ) -> Result<(), Refusal> {
+        if !self.settings.security.access().has_private_temporary_queues {
+            return Ok(());
+        }
+        let found = self.state.queues.named(queue);
+        let Some(found) = found.filter(|it| it.owner().is_some_and(|owner| owner != from)) else {
+            return Ok(());
+        };
+        let (address, user) = (
+            Arc::clone(found.address_name()),
+            self.user_of(from, session),
+        );
+        if self.is_member(from, session) || self.is_outgoing(from) {
+            return Ok(());
+        }
+        self.note_denied(Arc::clone(&user), permission, &address);
+        self.authorizations.failed += 1;
+        let queue = Some(queue.into());
+        Err(Refusal::NotAuthorized {
+            user,
+            permission,
+            address,
+            queue,
+        })
+    }
+
     /// The consumers of a session, with their queues.
     pub(crate) fn consumers_of(
         &self,
@@ -181,6 +213,15 @@ impl Context {
     pub(crate) fn cached_grants(&self) -> usize {
         let sessions = self.clients.values().flat_map(|of| of.sessions.values());
         sessions.filter(|session| session.has_grant()).count()
+    }
+
+    /// The security settings have changed. Clears the permissions that sessions have cached, and has all consumers reviewed.
+    pub(crate) fn review_permissions(&mut self) {
+        self.permission_changes += 1;
+        if self.settings.security_enabled && self.settings.security.access().rechecks {
+            self.reviews.begin_all();
+        }
+        self.forget_grants();
     }
 
     /// Clears the permissions that sessions have cached.

@@ -7,6 +7,8 @@ use std::sync::Arc;
 use hind_model::security::permissions::Permission;
 use hind_model::security::user::Identity;
 
+use crate::session::Session;
+
 /// The most denials that are kept.
 const DENIALS_MAX: usize = 128;
 /// Denials on longer names are not kept.
@@ -16,6 +18,7 @@ const NAME_MAX: usize = 1_024;
 #[derive(Debug)]
 pub(crate) struct Denial {
     pub identity: Identity,
+    pub client_id: Option<Arc<str>>,
     pub permission: Permission,
     /// An address or FQQN.
     pub name: Arc<str>,
@@ -28,7 +31,8 @@ pub(crate) struct Denial {
 pub(crate) struct Denials(VecDeque<Denial>);
 
 impl Denials {
-    pub fn add(&mut self, identity: &Identity, permission: Permission, name: &Arc<str>) {
+    pub fn add(&mut self, session: &Session, permission: Permission, name: &Arc<str>) {
+        let identity = &session.identity;
         if name.len() > NAME_MAX {
             return;
         }
@@ -45,6 +49,7 @@ impl Denials {
         };
         self.0.push_back(Denial {
             identity,
+            client_id: session.client_id.clone(),
             permission,
             name: Arc::clone(name),
             at: None,

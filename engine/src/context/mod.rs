@@ -6,7 +6,7 @@ mod audit_commands;
 pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
-mod denials;
+pub(crate) mod denials;
 mod memory;
 pub(crate) mod mirror_spans;
 mod mirror_sync;
@@ -35,6 +35,7 @@ use crate::gate::{Gate, Held};
 use crate::id_map::IndexedMap;
 use crate::session::Client;
 use crate::session::blocks::Blocks;
+use crate::session::reviews::Reviews;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::Position;
@@ -101,6 +102,10 @@ pub(crate) struct Context {
     pub transacted: OrderedMap<(QueueId, MessageId), (ConsumerKey, DeliveryId)>,
     /// Settlements and rollbacks that continue in later turns.
     pub settlements: VecDeque<Settlements>,
+    /// The consumers whose permission must be checked again.
+    pub reviews: Reviews,
+    /// Counts the changes of security settings and of users' rights.
+    pub permission_changes: u64,
     /// The connections that wait for jobs.
     waiting: OrderedMap<ConnectionId, Waiting>,
     /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
@@ -149,6 +154,8 @@ impl Context {
             authorizations: Checks::default(),
             transacted: OrderedMap::new(),
             settlements: VecDeque::new(),
+            reviews: Reviews::default(),
+            permission_changes: 0,
             waiting: OrderedMap::new(),
             alarms: OrderedSet::new(),
             next_id: 1,

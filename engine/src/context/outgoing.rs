@@ -3,7 +3,7 @@
 //! notification or audit line.
 
 use hind_model::id::{ConnectionId, SessionId};
-use hind_model::site::{BROKER_CONNECTION, FEDERATION_NAME};
+use hind_model::security::rights::PeerRole;
 
 use super::Context;
 use crate::queue::consumer::Consumer;
@@ -47,24 +47,32 @@ impl Context {
         self.is_outgoing(id) && !self.sites.dialled.contains(&id)
     }
 
-    /// Whether the session belongs to a federation, or to a connection that this broker has made to another site.
+    fn role_of(&self, id: ConnectionId, session: SessionId) -> Option<PeerRole> {
+        self.clients.get(id)?.sessions.get(&session)?.role
+    }
+
+    /// Whether the session belongs to an AMQP federation, or to a connection that this broker has made to another site.
     pub(crate) fn is_site(&self, id: ConnectionId, session: SessionId) -> bool {
-        let session = self
-            .clients
-            .get(id)
-            .and_then(|it| it.sessions.get(&session));
-        self.sites.dialled.contains(&id)
-            || session.is_some_and(|it| it.metadata.contains_key(FEDERATION_NAME))
+        self.sites.dialled.contains(&id) || self.role_of(id, session) == Some(PeerRole::Federation)
     }
 
     /// Whether the session consumes for another site, whichever side has made the connection.
     pub(crate) fn serves_site(&self, id: ConnectionId, session: SessionId) -> bool {
-        let found = self
-            .clients
-            .get(id)
-            .and_then(|it| it.sessions.get(&session));
-        self.is_site(id, session)
-            || found.is_some_and(|it| it.metadata.contains_key(BROKER_CONNECTION))
+        self.sites.dialled.contains(&id)
+            || self
+                .role_of(id, session)
+                .is_some_and(|it| it != PeerRole::Cluster)
+    }
+
+    /// Gives a session the role that its handshake has established.
+    pub(crate) fn set_role(&mut self, id: ConnectionId, session: SessionId, role: PeerRole) {
+        let is_allowed = role != PeerRole::Cluster || self.acts_as_member(id, session);
+        if let Some(client) = self.clients.get_mut(id).filter(|_| is_allowed)
+            && let Some(session) = client.sessions.get_mut(&session)
+        {
+            session.role = Some(role);
+            client.is_cluster_link |= role == PeerRole::Cluster;
+        }
     }
 
     /// The connections that this broker has accepted, from `first` on.

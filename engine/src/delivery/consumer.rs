@@ -217,7 +217,7 @@ impl Consumers {
             open.no_local && !is_stream && (has_client_session.is_none() || queue.is_shared());
         let mut consumer =
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
-        consumer.roles = roles;
+        (consumer.roles, consumer.browses) = (roles, open.browse);
         consumer.since = turn.now.wall;
         consumer.stopped = stopped;
         queue.open_consumer((from, id), consumer, turn.now.wall);

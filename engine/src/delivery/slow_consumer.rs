@@ -82,7 +82,13 @@ impl Consumers {
                 );
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection on this event, and the client may reconnect.
-                    SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
+                    SlowConsumerPolicy::Kill => {
+                        let why = Event::Dismissed(
+                            "the broker has closed this connection, because a consumer is too slow",
+                        );
+                        turn.events
+                            .extend([(consumer.0, why), (consumer.0, Event::Stopping)]);
+                    }
                     SlowConsumerPolicy::Notify => {
                         router.notify_of_slow_consumer(consumer, id, turn)
                     }

@@ -28,6 +28,30 @@ pub(super) fn find_source(
     open: &ConsumerOpen,
     turn: &mut Turn<'_>,
 ) -> Result<QueueId, Refusal> {
+    // A temporary topic has a queue of its own name, which stands for its owner.
+    let (address, who) = (split_fqqn(&open.address).0, (from, open.session));
+    router
+        .cx
+        .check_not_private(who, permission(open), address)?;
+    let id = named_source(router, from, open, turn)?;
+    if let Some(name) = router
+        .cx
+        .state
+        .queues
+        .get(id)
+        .map(|it| Arc::clone(it.name()))
+    {
+        router.cx.check_not_private(who, permission(open), &name)?;
+    }
+    Ok(id)
+}
+
+fn named_source(
+    router: &mut Router<'_>,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
     let (address, queue) = split_fqqn(&open.address);
     if open.subscription == Subscription::Existing {
         return existing_source(router.cx, from, open);

@@ -136,6 +136,12 @@ const JOBS: &[Job] = &[
                 .review_queues(&mut engine.cx, &engine.deployment, turn)
         },
     },
+    // Consumers that may have lost their permission. It precedes dispatch.
+    Job {
+        trigger: Trigger::EndOfTurn(|engine| !engine.cx.reviews.is_empty()),
+        deadline: |engine, now| at_once(!engine.cx.reviews.is_empty(), now),
+        run: Engine::review_consumers,
+    },
     // Settlements and rollbacks of many messages.
     Job {
         trigger: Trigger::EndOfTurn(|engine| !engine.cx.settlements.is_empty()),

@@ -30,7 +30,7 @@ impl Engine {
         self.configure(anew);
         self.management
             .reopen_changed_acceptors(&self.cx.settings, &before.management.acceptors);
-        self.cx.forget_grants();
+        self.cx.review_permissions();
         self.deploy_mirrors(turn);
         self.deploy_bridges(turn);
         self.deployment.redeploy_all(&mut router!(self), turn);

@@ -310,12 +310,6 @@ impl Engine {
             self.large.abort_upload_of(&mut self.cx, from, send, turn);
             return Err(Refusal::LimitReached("size of a request to management"));
         }
-        // A cluster bridge and a scale-down, of Artemis too, begin with a request. A Core bridge makes none.
-        if self.cx.is_member(from, session)
-            && let Some(client) = self.cx.clients.get_mut(from)
-        {
-            client.is_cluster_link = true;
-        }
         let Some(executed) = self
             .management
             .execute(managed!(self), from, session, send, turn)?

@@ -34,6 +34,10 @@ impl Engine {
             session.trust();
         }
         if let Some(client) = self.cx.clients.get_mut(from) {
+            session.given_name.clone_from(&client.given_name);
+            for rights in &client.rights {
+                session.apply(rights);
+            }
             client.sessions.insert(id, Box::new(session));
             if self.cx.is_outgoing(from) {
                 return;
@@ -220,6 +224,7 @@ impl Engine {
         self.metadata.set(session, &entry.key, &entry.value);
         if *entry.key == *CLIENT_ID {
             session.client_id = Some(entry.value.clone());
+            session.forget_grant();
         }
         Ok(())
     }

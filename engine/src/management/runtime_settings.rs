@@ -172,7 +172,7 @@ fn apply_setting_change(
     router.cx.settings = router.cx.state.settings();
     match kind {
         SettingKind::Address => deployment.apply_to_addresses(router, Some(from), turn),
-        SettingKind::Security => router.cx.forget_grants(),
+        SettingKind::Security => router.cx.review_permissions(),
         SettingKind::Divert => {}
     }
 }

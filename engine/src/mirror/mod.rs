@@ -7,6 +7,7 @@
 mod backlog;
 mod duplicates;
 mod locator;
+mod permissions;
 mod purge;
 mod reader;
 mod removal;
@@ -21,7 +22,6 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
 use hind_model::message::Body;
 use hind_model::ordered::OrderedMap;
-use hind_model::security::permissions::Permission;
 use hind_model::site::mirror::{Action, MirrorEvent};
 use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
@@ -35,6 +35,7 @@ use crate::routing::delete_address::AddressDeletions;
 use crate::storage::Level;
 use crate::storage::record::Table;
 use crate::turn::Turn;
+use permissions::Grant;
 use purge::Purge;
 pub(crate) use reader::Read;
 use removal::Removals;
@@ -57,7 +58,7 @@ pub(crate) struct Mirrors {
     removals: Removals,
     /// The connections that bring a mirror, each with the refusal that has ended its link. Events that were sent behind a
     /// refused one must not overtake it.
-    links: OrderedMap<ConnectionId, Option<Refusal>>,
+    links: OrderedMap<ConnectionId, (Grant, Option<Refusal>)>,
     /// The connections that wait for a page.
     reading: Vec<ConnectionId>,
     /// An acknowledgement has named an unknown queue, which is logged only once.
@@ -248,7 +249,7 @@ impl Mirrors {
         address: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        cx.authorize(from, session, Permission::Send, address)?;
+        let grant = Grant::check(cx, (from, session), address)?;
         if !turn.storage.allows(Level::THIRD) {
             return Err(Refusal::LimitReached(
                 "format level: a mirror's target needs a backup of this release that is in sync",
@@ -266,7 +267,7 @@ impl Mirrors {
                 .entry_record(Table::Mirrors, TARGET.into(), "", turn);
             cx.commit(Some(from), &[record], true, turn);
         }
-        self.links.insert(from, None);
+        self.links.insert(from, (grant, None));
         Ok(())
     }
 
@@ -280,22 +281,22 @@ impl Mirrors {
     /// # Errors
     /// It has no link, has lost the permission, or an earlier event was refused.
     pub(crate) fn admit(
-        &self,
+        &mut self,
         cx: &mut Context,
         (from, session): (ConnectionId, SessionId),
         send: &Send,
     ) -> Result<(), Refusal> {
-        match self.links.get(&from) {
+        match self.links.get_mut(&from) {
             None => Err(Refusal::Unknown("mirror link")),
-            Some(Some(refusal)) => Err(refusal.clone()),
-            Some(None) => cx.authorize(from, session, Permission::Send, &send.message.address),
+            Some((_, Some(refusal))) => Err(refusal.clone()),
+            Some((grant, None)) => grant.authorize(cx, (from, session), &send.message),
         }
     }
 
     /// Refuses the further events of a connection until it attaches again.
     pub(crate) fn refuse(&mut self, from: ConnectionId, refusal: &Refusal) {
-        if let Some(link) = self.links.get_mut(&from) {
-            link.get_or_insert_with(|| refusal.clone());
+        if let Some((_, refused)) = self.links.get_mut(&from) {
+            refused.get_or_insert_with(|| refusal.clone());
         }
     }
 

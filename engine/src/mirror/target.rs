@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the messages of a mirror, and its commands about addresses and queues.
 //!
-//! As in Artemis, the permission to send to the link's address is the only one that counts. Events about the broker's own
-//! addresses and about temporary queues are ignored.
+//! Events about the broker's own addresses and about temporary queues are ignored.
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ pub(crate) mod attach;
 pub(crate) mod ending;
 pub(crate) mod takeover;
 mod unsubscribe;
-mod will;
+pub(crate) mod will;
 
 use hind_model::id::ClientSessionId;
 use hind_model::time::Instant;

@@ -4,13 +4,14 @@
 use std::sync::Arc;
 
 use hind_model::command::Send;
-use hind_model::id::ClientSessionId;
+use hind_model::id::{ClientSessionId, ConnectionId};
 
+use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::routing::address_stamps::stamp_will;
 use crate::session::Session;
-use crate::storage::record::SignedWill;
+use crate::storage::record::{Record, SignedWill};
 use crate::turn::{Turn, Unit};
 
 /// Sends the will of a session, if it has one that has not been sent.
@@ -28,13 +29,35 @@ pub(super) fn send_will_of(
     };
     // Committed with the message, so that the will is published exactly once across crashes.
     let sent = session.logged.then(|| session.left_record());
-    execute_will(router, flow, &will, sent.into_iter().collect(), turn);
+    let client_id = Arc::clone(&session.client_id);
+    execute_will(
+        router,
+        flow,
+        (&will, client_id),
+        sent.into_iter().collect(),
+        turn,
+    );
+}
+
+/// Gives the will of a connection the roles that its user has now.
+pub(crate) fn sign_again(cx: &mut Context, from: ConnectionId, turn: &mut Turn<'_>) {
+    let client = cx.clients.get(from);
+    let roles =
+        client.and_then(|it| Some(Arc::clone(&it.sessions.values().next()?.identity.roles)));
+    if let Some((id, roles)) = cx.client_session_of(from).zip(roles)
+        && let Some(session) = cx.state.client_sessions.get_mut(id)
+        && let Some(will) = &mut session.will
+    {
+        Arc::make_mut(will).identity.roles = roles;
+        let record = Record::ClientSession(session.record());
+        cx.commit(Some(from), &[record], true, turn);
+    }
 }
 
 fn execute_will(
     router: &mut Router<'_>,
     flow: &mut FlowControl,
-    signed: &Arc<SignedWill>,
+    (signed, client_id): (&Arc<SignedWill>, Arc<str>),
     unit: Unit,
     turn: &mut Turn<'_>,
 ) {
@@ -58,7 +81,7 @@ fn execute_will(
         ticket: None,
     };
     let left = unit.clone();
-    let session = Session::new(signed.identity.clone(), None);
+    let session = Session::new(signed.identity.clone(), Some(client_id));
     router.cluster.mqtt.will_made_at = Some(will.message.timestamp);
     let sent = router.on_behalf(session, |router, from, session| {
         router.send_with(flow, from, session, send, unit, turn)

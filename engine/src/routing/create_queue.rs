@@ -47,6 +47,8 @@ impl Router<'_> {
         };
         self.cx
             .authorize_queue(from, session, permission, &address, &name)?;
+        self.cx
+            .check_not_private((from, session), permission, &address)?;
         if exists {
             return Err(match create.shared {
                 true => Refusal::SubscriptionInUse(name),
@@ -106,6 +108,8 @@ impl Router<'_> {
         let found = self.address_for_use(from, session, name, create.routing, turn);
         match (found, create.routing) {
             (Err(Refusal::RoutingTypeMismatch(_)), Some(routing)) => {
+                self.cx
+                    .authorize(from, session, Permission::CreateAddress, name)?;
                 let id = self.ensure_address(Some(from), name, &[routing], true, turn);
                 Ok((id, routing))
             }

@@ -286,7 +286,10 @@ fn add_client_properties(
     properties.push("_AMQ_RemoteAddress", Value::Text(&of.facts.remote()));
     if let Some(session) = of.sessions.get(&id) {
         let user = Value::Text(&session.identity.user);
-        properties.push("_AMQ_User", user);
+        properties.push(
+            "_AMQ_User",
+            session.given_name.as_deref().map_or(user, Value::Text),
+        );
         properties.push("_AMQ_ValidatedUser", user);
         if let Some(client_id) = &session.client_id {
             properties.push("_AMQ_Client_ID", Value::Text(client_id));

@@ -7,6 +7,7 @@ pub(crate) mod connection_names;
 pub(crate) mod facts;
 pub(crate) mod metadata;
 pub(crate) mod reserved;
+pub(crate) mod reviews;
 pub(crate) mod transaction;
 pub(crate) mod transfer;
 
@@ -21,7 +22,9 @@ use hind_model::id::{
     AddressId, ClientSessionId, ConsumerId, DownloadId, QueueId, SessionId, TransactionId, UploadId,
 };
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::security::rights::{PeerRole, Rights, Roles};
 use hind_model::security::user::Identity;
+use hind_model::settings::matches::Principal;
 use hind_model::time::Instant;
 
 use crate::settings::{ClusteredSettings, Settings};
@@ -77,6 +80,10 @@ pub struct Client {
     pub(crate) last_dropped: Option<Arc<str>>,
     /// It is another node's cluster bridge or scale-down, whose messages that node has already accepted.
     pub(crate) is_cluster_link: bool,
+    /// The host's verdicts on the logins whose rights have changed, for the sessions that are opened later.
+    pub(crate) rights: Vec<Rights>,
+    /// The name that it gave in its latest login, if that is not its user's.
+    pub(crate) given_name: Option<Arc<str>>,
     /// Its first refusal. The later messages of a Hind bridge get it too, so that none overtakes the refused one.
     pub(crate) first_refusal: Option<Box<hind_model::event::Refusal>>,
 }
@@ -109,6 +116,14 @@ pub struct Session {
     pub(crate) producers: BTreeMap<u64, (Producer, u64)>,
     /// The stream of the last duplicate id that it has sent as a bridge, with the name of its cache.
     pub(crate) bridge_stream: Option<Box<(Stream, Arc<str>)>>,
+    /// What it is for, if it is another broker's.
+    pub(crate) role: Option<PeerRole>,
+    /// The name that its client gave, if that is not its user's.
+    pub(crate) given_name: Option<Arc<str>>,
+    /// The roles that its login gave. `identity` has the present ones.
+    login_roles: Roles,
+    /// Its login is no longer valid.
+    is_withdrawn: bool,
     granted: Option<(Permission, Arc<str>)>,
     /// Whether it is exempt from permission checks.
     trusted: bool,
@@ -119,6 +134,10 @@ impl Session {
     pub fn new(identity: Identity, client_id: Option<Arc<str>>) -> Self {
         Self {
             trusted: identity.is_member,
+            role: None,
+            given_name: None,
+            login_roles: Arc::clone(&identity.roles),
+            is_withdrawn: false,
             identity,
             client_id,
             since: 0,
@@ -141,6 +160,48 @@ impl Session {
         Self {
             trusted: true,
             ..Self::new(Identity::default(), None)
+        }
+    }
+
+    /// Whether no permission check applies to it.
+    pub(crate) const fn is_trusted(&self) -> bool {
+        self.trusted
+    }
+
+    /// Applies a verdict if it is about this session's login. Returns whether the session has lost a role.
+    pub(crate) fn apply(&mut self, rights: &Rights) -> bool {
+        let (user, login_roles) = &rights.login;
+        if (user, login_roles) != (&self.identity.user, &self.login_roles) {
+            return false;
+        }
+        let before = std::mem::replace(
+            &mut self.identity.roles,
+            rights.roles.clone().unwrap_or_default(),
+        );
+        (self.is_withdrawn, self.granted) = (rights.roles.is_none(), None);
+        !self.identity.roles.is_superset(&before)
+    }
+
+    /// The names that `{user}` and `{clientId}` stand for.
+    pub(crate) fn principal(&self) -> Principal<'_> {
+        Principal {
+            user: &self.identity.user,
+            client_id: self.client_id.as_deref().unwrap_or_default(),
+        }
+    }
+
+    fn refusal(&self, permission: Permission, address: &str, queue: Option<&str>) -> Refusal {
+        match self.is_withdrawn {
+            true => Refusal::NotAuthenticated {
+                user: Some(self.identity.user.to_string()),
+                subject: None,
+            },
+            false => Refusal::NotAuthorized {
+                user: self.identity.user.clone(),
+                permission,
+                address: address.into(),
+                queue: queue.map(Into::into),
+            },
         }
     }
 
@@ -190,18 +251,14 @@ impl Session {
         }
         let (address, queue) = split_fqqn(name);
         if !is_reserved()
-            && permissions_on(settings, name)
-                .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))
+            && rule_on(settings, name, self.principal()).is_some_and(|(_, permissions)| {
+                permissions.allows(permission, &self.identity.roles)
+            })
         {
             self.granted = Some((permission, name.clone()));
             return Ok(());
         }
-        Err(Refusal::NotAuthorized {
-            user: self.identity.user.clone(),
-            permission,
-            address: address.into(),
-            queue: queue.map(Into::into),
-        })
+        Err(self.refusal(permission, address, queue))
     }
 
     /// Checks a permission on a name that is no FQQN, whatever it contains.
@@ -212,31 +269,30 @@ impl Session {
         address: &str,
     ) -> Result<(), Refusal> {
         let is_granted = || {
-            let permissions = settings
+            let rule = settings
                 .security
-                .most_specific(&settings.lookup_name(address));
-            permissions.is_some_and(|it| it.allows(permission, &self.identity.roles))
+                .rule_for(&settings.lookup_name(address), self.principal());
+            rule.is_some_and(|(_, it)| it.allows(permission, &self.identity.roles))
                 && !is_reserved(settings, permission, address)
         };
         if !settings.security_enabled || self.trusted || is_granted() {
             return Ok(());
         }
-        Err(Refusal::NotAuthorized {
-            user: self.identity.user.clone(),
-            permission,
-            address: address.into(),
-            queue: None,
-        })
+        Err(self.refusal(permission, address, None))
     }
 }
 
-/// The security setting of this exact FQQN, or else the most specific match of the address.
-pub(crate) fn permissions_on<'a>(settings: &'a Settings, name: &str) -> Option<&'a Permissions> {
+/// The security setting of this exact FQQN, or else the most specific match of the address; with its match.
+pub(crate) fn rule_on<'a>(
+    settings: &'a Settings,
+    name: &'a str,
+    who: Principal<'_>,
+) -> Option<(&'a str, &'a Permissions)> {
     let (address, queue) = split_fqqn(name);
-    let of_queue = queue.and_then(|_| settings.security.exact(name));
+    let of_queue = queue.and_then(|_| Some((name, settings.security.exact(name)?)));
     of_queue.or_else(|| {
         settings
             .security
-            .most_specific(&settings.lookup_name(address))
+            .rule_for(&settings.lookup_name(address), who)
     })
 }

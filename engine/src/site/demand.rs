@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::ConnectionId;
-use hind_model::site::{Direction, FEDERATION_NAME, Policy, PolicyKind, Resource, Scope};
+use hind_model::security::rights::PeerRole;
+use hind_model::site::{Direction, Policy, PolicyKind, Resource, Scope};
 
 use crate::address::divert::Diverts;
 use crate::cluster::outbound::{is_announced, selector_of};
@@ -141,8 +142,11 @@ impl Demand<'_> {
             };
             let is_other_site = client == self.connection
                 || self.node.is_some() && session.client_id.as_deref() == self.node;
-            let is_federated =
-                policy.kind.is_federation() && session.metadata.contains_key(FEDERATION_NAME);
+            let is_federated = policy.kind.is_federation()
+                && matches!(
+                    session.role,
+                    Some(PeerRole::Federation | PeerRole::CoreFederation)
+                );
             if is_other_site
                 || is_federated && !policy.include_federated
                 || cx.is_core_bridge(client)

@@ -45,8 +45,10 @@ impl Access {
     }
 
     async fn connect(&self, address: &str, purpose: &Purpose) -> Option<Frames> {
-        let mut frames = Frames::new(self.dialer.connect(address).await.ok()?);
-        frames.send(&greeting(&self.member, purpose)).await?;
+        let dialled = self.dialer.connect_as(address, &self.member).await.ok()?;
+        let greeting = greeting(&dialled.greeting(&self.member), purpose);
+        let mut frames = Frames::new(dialled.socket);
+        frames.send(&greeting).await?;
         Some(frames)
     }
 }

@@ -18,7 +18,7 @@ use hind_config::security::login_chain::{Chain, Module};
 use hind_config::security::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
 use hind_config::security::users::{UserFiles, UserTable};
 use hind_connections::login::{Applicant, Authenticator, Rejected, UserFile};
-use hind_connections::login_verdict::{Accepted, Pending, Reply, Verdict};
+use hind_connections::login_verdict::{Accepted, Basis, Pending, Reply, Verdict};
 use hind_connections::token;
 use hind_ha::cluster::ClusterUser;
 use hind_logging::catalogue::security;
@@ -112,6 +112,10 @@ impl Authenticator for WithClusterUser {
         }
     }
 
+    fn basis(&self, applicant: &Applicant, user: &str) -> Basis {
+        self.others.basis(applicant, user)
+    }
+
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
     }
@@ -162,6 +166,13 @@ impl Authenticator for Dual {
         match applicant.certificate {
             Some(_) => self.certificates.decide(applicant, proof, replies),
             None => self.others.decide(applicant, proof, replies),
+        }
+    }
+
+    fn basis(&self, applicant: &Applicant, user: &str) -> Basis {
+        match applicant.certificate {
+            Some(_) => self.certificates.basis(applicant, user),
+            None => self.others.basis(applicant, user),
         }
     }
 
@@ -478,6 +489,20 @@ impl Authenticator for RealmAuthenticator {
                 Verdict::Rejected
             }
             Err(pending) => Verdict::Pending(pending),
+        }
+    }
+
+    fn basis(&self, applicant: &Applicant, user: &str) -> Basis {
+        let has_provider = self.modules.iter().any(|module| match module {
+            OpenModule::Basic(module) => matches!(module, LoginModule::Ldap(_)),
+            OpenModule::Oidc(_) | OpenModule::Kubernetes(_) | OpenModule::Http(_) => true,
+            OpenModule::Kerberos => false,
+        });
+        let names = [user, applicant.credentials.user.as_deref().unwrap_or(user)];
+        match has_provider {
+            true => Basis::Provider,
+            // The caller has just read the generation, which reloads the files.
+            false => Basis::Files(self.read.lock().tables.hash_of(&names)),
         }
     }
 

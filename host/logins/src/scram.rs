@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `SCRAMPropertiesLoginModule`: SCRAM authentication against the user and role files.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -76,6 +77,15 @@ struct Scram {
 impl Method for Scram {
     fn name(&self) -> &str {
         self.hash.mechanism()
+    }
+
+    fn roles_of(&self, user: &str) -> Option<Option<BTreeSet<String>>> {
+        let users = self.source.users();
+        Some(
+            users
+                .contains(user)
+                .then(|| users.roles(user).iter().cloned().collect()),
+        )
     }
 
     fn begin(&self) -> Box<dyn Exchange> {

@@ -132,7 +132,7 @@ impl Host {
         let fields = timeout(TIMEOUT, protocol::read(read.chain(&mut socket))).await;
         let request = Request::decode(&fields.ok()??)?;
         let sent = (&*request.member.user, &*request.member.password);
-        let is_right = request.member == self.member;
+        let is_right = socket.is_proved() || request.member == self.member;
         let reply = if context
             .throttle
             .admits_broker(socket.peer_ip(), sent, is_right)

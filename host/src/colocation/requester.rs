@@ -237,8 +237,8 @@ impl Requester {
     ) -> (Replies, BTreeMap<String, NoReply>) {
         let mut asked = JoinSet::new();
         for address in members {
-            let (dialer, frame) = (self.context.peers.dialer().clone(), request.encode());
-            asked.spawn(async move { (exchange(&dialer, &address, &frame).await, address) });
+            let (dialer, request) = (self.context.peers.dialer().clone(), request.clone());
+            asked.spawn(async move { (exchange(&dialer, &address, request).await, address) });
         }
         let (mut replies, mut unanswered) = (Replies::new(), BTreeMap::new());
         for (outcome, address) in asked.join_all().await {
@@ -264,7 +264,7 @@ impl Requester {
             ask,
             ..request.clone()
         };
-        exchange(self.context.peers.dialer(), host, &request.encode()).await
+        exchange(self.context.peers.dialer(), host, request).await
     }
 
     fn has_backup(&mut self) {
@@ -386,11 +386,16 @@ fn reasons(
     }
 }
 
-async fn exchange(dialer: &Dialer, address: &str, frame: &[u8]) -> Result<Reply, NoReply> {
+async fn exchange(dialer: &Dialer, address: &str, mut request: Request) -> Result<Reply, NoReply> {
     let exchange = async {
-        let socket = dialer.connect(address).await;
-        let mut socket = socket.map_err(|_| NoReply::Unreachable)?;
-        let written = protocol::write(&mut socket, frame).await;
+        let dialled = dialer.connect_as(address, &request.member).await;
+        let dialled = dialled.map_err(|error| match error.kind() {
+            std::io::ErrorKind::PermissionDenied => NoReply::Silent,
+            _ => NoReply::Unreachable,
+        })?;
+        request.member = dialled.greeting(&request.member);
+        let mut socket = dialled.socket;
+        let written = protocol::write(&mut socket, &request.encode()).await;
         written.ok_or(NoReply::Silent)?;
         let fields = protocol::read(&mut socket).await;
         fields

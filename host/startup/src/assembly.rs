@@ -13,6 +13,7 @@ use hind_config::{Position, Settings};
 use hind_connections::login::{Authenticator, LoginChecker};
 use hind_connections::runtime::turn::NodeInterface;
 use hind_connections::session_permits::SessionPermits;
+use hind_core::BeforeLogin;
 use hind_disk::usage::{FreeSpaceLimit, Fullest};
 use hind_ha::pair::PairOptions;
 use hind_ha::{Node, Seed};
@@ -431,10 +432,16 @@ fn core(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     options.reach = pairing::reach(settings).into();
     options.connection_ttl_override = settings.periods.connection_ttl_override;
     options.transaction_timeout = settings.periods.transaction_timeout;
+    let before_login = match settings.security.enabled {
+        true => BeforeLogin::secured(parameters(acceptor), &mut options.frame_bytes_max)
+            .map_err(|error| bad_parameter(acceptor, &error))?,
+        false => BeforeLogin::default(),
+    };
     let (options, embedding) = (Arc::new(options), hind_amqp::embedding());
     Ok(Arc::new(move |opening: &Opening| {
         let node_id = Arc::clone(&opening.node_id);
         let connection = hind_core::Connection::new(Arc::clone(&options), node_id, opening.now);
+        let connection = connection.with_before_login(before_login);
         Box::new(connection.with_embedding(Arc::clone(&embedding)))
     }))
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use hind_arbiters::{ArbiterOptions, CoordinatorOptions, LockOptions, VoterSearch};
 use hind_config::Settings;
+use hind_connections::connector::cluster_login::ClusterLogin;
 use hind_connections::connector::dialer::Dialer;
 use hind_connections::peer::cluster::ClusterOptions;
 use hind_ha::cluster::{ClusterConnection, Peers};
@@ -255,7 +256,27 @@ pub fn dialer(settings: &Settings, folder: &Path) -> Result<Dialer, BadParameter
         named.insert(link.address.clone(), client);
     }
     let own = own_connector(settings).and_then(|own| named.get(&address(own)).cloned());
-    Ok(Dialer::new(named, own.flatten()).in_folder(folder))
+    let dialer = Dialer::new(named, own.flatten()).in_folder(folder);
+    Ok(dialer.in_cluster(reach(settings), cluster_login(settings)))
+}
+
+fn cluster_login(settings: &Settings) -> Option<ClusterLogin> {
+    let cluster = &settings.cluster;
+    let announced = cluster
+        .broadcast_groups
+        .iter()
+        .flat_map(|it| &it.connectors);
+    let own = announced.chain(cluster.connections.iter().map(|it| &it.connector));
+    Some(ClusterLogin::new(
+        cluster_greeting(settings)?,
+        settings.password_recipients,
+        settings
+            .connectors
+            .iter()
+            .map(|it| it.address.clone())
+            .collect(),
+        own.map(address).collect(),
+    ))
 }
 
 /// The connector by which others reach this broker.

@@ -3,7 +3,6 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use hind_connections::login::{Applicant, LoginChecker};
 use hind_connections::login_throttle::{Attempt, is_token};
@@ -15,9 +14,9 @@ use hind_model::security::user::{Credentials, Identity};
 use hind_system::entropy;
 use hind_tls::Certificate;
 use hind_web::broker::Pending;
-use hind_web::host::Host;
+use hind_web::host::{Host, Unchecked};
 
-use super::throttle::Throttle;
+use super::throttle::{Throttle, outcome};
 
 /// A name from a client is cut to this many characters in the log.
 const LOGGED_NAME_MAX: usize = 256;
@@ -51,7 +50,7 @@ impl Host for Client {
         &'a self,
         credentials: &'a Credentials,
         forwarded: Option<IpAddr>,
-    ) -> Pending<'a, Result<Option<Identity>, Duration>> {
+    ) -> Pending<'a, Result<Option<Identity>, Unchecked>> {
         let check = self.identify(credentials.clone());
         let user = credentials.user.as_deref().unwrap_or_default();
         // A certificate or a token cannot be guessed.
@@ -60,7 +59,7 @@ impl Host for Client {
             .as_ref()
             .filter(|it| !is_token(user, it))
         else {
-            return Box::pin(async { Ok(check.await.ok()) });
+            return Box::pin(async { outcome(check.await) });
         };
         let attempt = Attempt {
             peer: self.remote.ip(),
@@ -69,6 +68,7 @@ impl Host for Client {
             password,
             realm: self.logins.realm(),
             is_of_broker: false,
+            is_of_web: true,
         };
         Box::pin(self.throttle.run(attempt, check))
     }

@@ -3,12 +3,12 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
-use std::time::Duration;
 
 use hind_connections::login_throttle::{Attempt, SharedThrottle};
 use hind_connections::login_verdict::Denial;
 use hind_logging::catalogue::web;
 use hind_model::security::user::Identity;
+use hind_web::host::Unchecked;
 
 /// The networks share this many locks.
 const LOCKS: usize = 256;
@@ -35,7 +35,7 @@ impl Throttle {
         &self,
         attempt: Attempt<'_>,
         check: impl Future<Output = Result<Identity, Denial>>,
-    ) -> Result<Option<Identity>, Duration> {
+    ) -> Result<Option<Identity>, Unchecked> {
         let lock = &self.locks[self.hasher.hash_one(attempt.network()) as usize % LOCKS];
         let _only = lock.lock().await;
         if let Err(throttled) = self.limits.check(&attempt) {
@@ -46,12 +46,19 @@ impl Throttle {
                     throttled.scope.affected()
                 ));
             }
-            return Err(throttled.retry_after);
+            return Err(Unchecked::Throttled(throttled.retry_after));
         }
         let verdict = check.await;
         if verdict != Err(Denial::Unavailable) {
             self.limits.record(&attempt, verdict.is_ok());
         }
-        Ok(verdict.ok())
+        outcome(verdict)
+    }
+}
+
+pub(super) fn outcome(verdict: Result<Identity, Denial>) -> Result<Option<Identity>, Unchecked> {
+    match verdict {
+        Err(Denial::Unavailable) => Err(Unchecked::Unavailable),
+        verdict => Ok(verdict.ok()),
     }
 }

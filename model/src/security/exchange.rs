@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Challenge-response authentication: SASL (RFC 4422), as used by AMQP and by the AUTH packets of MQTT 5.0.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
@@ -14,6 +15,13 @@ pub trait Method: Send + Sync + fmt::Debug {
 
     /// Begins an exchange with one client.
     fn begin(&self) -> Box<dyn Exchange>;
+
+    /// The roles that an exchange would give this user now. `Some(None)`: the user no longer exists. `None`: the mechanism
+    /// cannot tell.
+    #[doc(hidden)]
+    fn roles_of(&self, _user: &str) -> Option<Option<BTreeSet<String>>> {
+        None
+    }
 }
 
 /// One client's authentication in progress.

@@ -15,7 +15,12 @@ pub enum Proof {
     Bearer,
     /// The exchange has proved a Kerberos principal. The login modules still admit it and give it its roles.
     Kerberos,
+    /// As [`Proof::Ordinary`], for a connection that opens no session with this login. It takes no session permit.
+    WithoutSession,
 }
+
+/// What a broker sends in place of the cluster password, after it has proved that it knows it.
+pub const PROVED_PASSWORD: &str = "(proved)";
 
 /// The end of a login whose token expires. The protocol machine then closes the connection.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -9,4 +9,6 @@ pub mod login;
 pub mod permissions;
 #[doc(hidden)]
 pub mod rates;
+#[doc(hidden)]
+pub mod rights;
 pub mod user;

@@ -4,10 +4,11 @@
 
 mod history;
 mod index;
+mod personal;
 mod stamps;
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -15,7 +16,10 @@ use smallvec::SmallVec;
 
 use crate::address::name::{QUALIFIER, WildcardSyntax};
 use crate::address::stamps::Stamps;
+use crate::security::rights::AccessRules;
 use index::Index;
+#[doc(hidden)]
+pub use personal::{PLACEHOLDERS, Principal};
 
 /// Patterns with a value each, as `address-settings` and `security-settings` use them; the caller merges the values of
 /// [`all`](Self::all) and caches what comes out.
@@ -42,6 +46,10 @@ pub struct Matches<T> {
     literal: BTreeMap<Box<str>, T>,
     wildcard: BTreeMap<Arc<Specificity>, T>,
     index: Index,
+    /// The patterns above that have a placeholder, which only security settings fill in.
+    personal: BTreeSet<Box<str>>,
+    /// Only security settings use them.
+    access: AccessRules,
     /// Only address settings have them; `None` while no match sets one.
     stamps: Option<Box<Matches<Stamps>>>,
     /// Likewise; `None` while no address can have a history.
@@ -85,6 +93,8 @@ impl<T> Matches<T> {
             literal,
             wildcard,
             index: Index::default(),
+            personal: BTreeSet::new(),
+            access: AccessRules::default(),
             stamps: None,
             history: None,
         }
@@ -95,6 +105,9 @@ impl<T> Matches<T> {
         self.admits(pattern)?;
         if let Some(name) = self.within_markers(pattern) {
             return Ok(self.literal.insert(name.into(), value));
+        }
+        if personal::has_placeholder(pattern, &self.syntax) {
+            self.personal.insert(pattern.into());
         }
         Ok(if self.is_exact(pattern) {
             self.exact.insert(pattern.into(), value)
@@ -122,6 +135,7 @@ impl<T> Matches<T> {
 
     /// Takes `pattern` away, written as it was inserted, and returns its value.
     pub fn remove(&mut self, pattern: &str) -> Option<T> {
+        self.personal.remove(pattern);
         if let Some(name) = self.within_markers(pattern) {
             self.literal.remove(name)
         } else if self.is_exact(pattern) {

@@ -10,6 +10,7 @@ use hind_model::event::{Answer, Event, Refusal};
 use hind_model::id::SessionId;
 use hind_model::outgoing::OutgoingId;
 use hind_model::protocol::Outbound;
+use hind_model::security::rights::PeerRole;
 use hind_model::security::user::Identity;
 use hind_model::site::{BROKER_CONNECTION, SiteTask};
 use hind_model::time::{Instant, Now};
@@ -112,7 +113,7 @@ impl Channels {
         let client_id = Arc::clone(&self.remote_open.container_id);
         let session = Session::begin(channel, begin, self.identity.clone(), client_id, out);
         if let Some(name) = &self.remote_open.broker_connection {
-            session.mark(BROKER_CONNECTION, name, out);
+            session.mark(PeerRole::BrokerConnection, BROKER_CONNECTION, name, out);
         }
         if usize::from(channel) == self.all.len() {
             self.all.push(None);

@@ -385,6 +385,7 @@ impl Connection {
             Event::Refused(None, _)
             | Event::Attached(..)
             | Event::TakenOver
+            | Event::Dismissed(_)
             | Event::Blocked(_)
             | Event::Unblocked => {}
             event => {

@@ -34,7 +34,9 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
             condition::NOT_ALLOWED
         }
         Refusal::LinkStolen => condition::STOLEN,
-        Refusal::Stopping | Refusal::StorageFailure => condition::FORCED,
+        Refusal::Stopping | Refusal::StorageFailure | Refusal::LoginUnavailable(_) => {
+            condition::FORCED
+        }
         Refusal::Unknown("transaction") => condition::TRANSACTION_UNKNOWN,
         Refusal::Unknown(_) => condition::INTERNAL_ERROR,
     }

@@ -134,6 +134,11 @@ pub(crate) fn standalone(node_id: &Arc<str>, now: Now, last: bool, version: Vers
     )
 }
 
+/// The CLUSTER_TOPOLOGY for a client that has not logged in: no connector has parameters.
+pub(crate) fn placeholder(node: &Node, version: Version) -> Packet {
+    in_form(node, None, true, &[], version, version.topology_form(false))
+}
+
 fn in_form(
     node: &Node,
     group: Option<&str>,

@@ -10,7 +10,7 @@ use hind_model::event::{Answer, Event};
 use hind_model::id::Ticket;
 use hind_model::protocol::routing::{Routable, Routing};
 use hind_model::protocol::{self, Close, Embedding, Outbound, PeerViolation};
-use hind_model::security::login::LoginExpiry;
+use hind_model::security::login::{LoginExpiry, Proof};
 use hind_model::security::rates::PasswordGuard;
 use hind_model::site::SiteCommand;
 use hind_model::time::{Instant, Now};
@@ -19,16 +19,15 @@ use hind_model::topology::{ScaleDownGroups, Topology};
 use crate::blocked::Blocked;
 use crate::closing::Closing;
 use crate::codec::packet::connection::{DisconnectConsumer, Ping, code};
-use crate::codec::packet::session::CreateSession;
 use crate::codec::{Dialect, Frame, Kind, Malformed, Packet, Version, channel};
 use crate::context::{Context, send_packet};
 use crate::downstream::{self, REQUEST_BYTES_MAX};
 use crate::failover;
-use crate::handshake::LOGIN;
+use crate::login::{BeforeLogin, LOGIN, Pending};
 use crate::login_expiry::LoginExpiries;
 use crate::options::Options;
 use crate::producer;
-use crate::reattach::{ReattachState, next_kind};
+use crate::reattach::{Owner, Ownership, ReattachState, next_kind};
 use crate::requests::Requests;
 use crate::response::{Expected, Outcome};
 use crate::session::Session;
@@ -61,6 +60,8 @@ pub struct Connection {
     pub(crate) subscription: Subscription,
     /// The peer has authenticated as a cluster member.
     pub(crate) is_member: bool,
+    /// It has done so on the cluster channel, which a Core bridge with the same credentials does not use.
+    pub(crate) has_cluster_login: bool,
     /// Throttles guesses of the cluster password.
     pub(crate) password_guard: Option<Box<dyn PasswordGuard>>,
     /// A user of the connection has a rate limit, so producers get no more credit than they ask for.
@@ -74,11 +75,21 @@ pub struct Connection {
     /// By channel id.
     pub(crate) sessions: BTreeMap<u32, Session>,
     requests: Requests<Expected>,
-    /// The request for a session whose login is in progress.
-    pub(crate) login: Option<Box<CreateSession>>,
+    pub(crate) before_login: BeforeLogin,
+    /// The client has logged in, in any way.
+    pub(crate) is_logged_in: bool,
+    /// The identity of the client's CONNECT.
+    pub(crate) proved: Option<Owner>,
+    /// Who may reattach the sessions.
+    pub(crate) ownership: Ownership,
+    pub(crate) has_pinged: bool,
+    /// The request whose login is in progress.
+    pub(crate) login: Option<Pending>,
     /// That login has the cluster's credentials.
     pub(crate) is_member_login: bool,
-    /// The next frame requests another session and waits for that login.
+    /// That login has neither a user nor a password.
+    pub(crate) is_anonymous_login: bool,
+    /// The next frame waits for that login.
     pub(crate) awaits_login: bool,
     pub(crate) expiries: LoginExpiries,
     pub(crate) routing: Routing,
@@ -92,7 +103,7 @@ pub struct Connection {
     /// The length of the input after the last read. Longer input means that the client has sent something.
     unread: usize,
     /// The time of the last read.
-    read_at: Now,
+    pub(crate) read_at: Now,
 }
 
 impl Connection {
@@ -107,6 +118,7 @@ impl Connection {
             scale_down_groups: None,
             subscription: Subscription::None,
             is_member: false,
+            has_cluster_login: false,
             password_guard: None,
             is_rate_limited: false,
             dialect: None,
@@ -114,8 +126,14 @@ impl Connection {
             has_version: false,
             sessions: BTreeMap::new(),
             requests: Requests::default(),
+            before_login: BeforeLogin::default(),
+            is_logged_in: false,
+            proved: None,
+            ownership: Ownership::NoSession,
+            has_pinged: false,
             login: None,
             is_member_login: false,
+            is_anonymous_login: false,
             awaits_login: false,
             expiries: LoginExpiries::default(),
             routing: Routing::Off,
@@ -133,6 +151,14 @@ impl Connection {
     #[must_use]
     pub fn with_embedding(mut self, embedding: Arc<dyn Embedding>) -> Self {
         self.embedding = Some(embedding);
+        self
+    }
+
+    /// Sets what the client may do before it has logged in.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_before_login(mut self, rules: BeforeLogin) -> Self {
+        self.before_login = rules;
         self
     }
 
@@ -179,11 +205,18 @@ impl Connection {
             self.dialect = Dialect::take(input).or(Some(Dialect::HornetQ));
         }
         while !self.is_closed && !protocol::Connection::paused(self) {
-            let limit = match self.sessions.is_empty() {
-                true => GUEST_FRAME_MAX.min(self.options.frame_bytes_max),
-                false => self.options.frame_bytes_max,
+            let limit = match (self.sessions.is_empty(), self.is_logged_in) {
+                (true, false) => self.before_login.frame_bytes_max,
+                (true, true) => self.before_login.frame_bytes_max.max(GUEST_FRAME_MAX),
+                (false, _) => usize::MAX,
             };
-            if self.login.is_some() && creates_session(input) {
+            let limit = limit.min(self.options.frame_bytes_max);
+            let must_wait = match &self.login {
+                Some(Pending::Connect(_)) => !input.is_empty(),
+                Some(Pending::Session(_)) => may_log_in(input),
+                None => false,
+            };
+            if must_wait {
                 self.awaits_login = true;
                 break;
             }
@@ -204,10 +237,7 @@ impl Connection {
                 let packet = Packet::decode(frame, self.version)?;
                 self.handle_control_channel(now, &packet, out);
             }
-            channel::SESSION => {
-                let packet = Packet::decode(frame, self.version)?;
-                self.handle_session_channel(now, packet, out);
-            }
+            channel::SESSION => self.handle_session_channel(now, frame, out)?,
             channel::CLUSTER => {
                 let packet = Packet::decode(frame, self.version)?;
                 self.handle_cluster_channel(packet, out);
@@ -321,7 +351,7 @@ impl Connection {
 
     fn handle_event(&mut self, event: Event, out: &mut Outbound) {
         match event {
-            Event::LoggedIn(_, identity) => self.route_or_open(identity, out),
+            Event::LoggedIn(_, identity) => self.login_succeeded(identity, out),
             Event::Done(ticket) => self.handle_reply(ticket, Outcome::Done, out),
             Event::Answer(ticket, answer) => {
                 self.handle_reply(ticket, Outcome::Answer(*answer), out);
@@ -362,6 +392,7 @@ impl Connection {
             | Event::Temporary(_)
             | Event::Concluded(_)
             | Event::Outgoing(_)
+            | Event::Dismissed(_)
             | Event::OtherBrokers(_) => {}
             Event::ScaleDownGroups(groups) => self.scale_down_groups = Some(groups),
             Event::ScaledDown(target) => self.scaled_down_to = Some(target),
@@ -400,7 +431,8 @@ impl Connection {
         let elsewhere = self
             .topology
             .as_ref()
-            .and_then(|it| it.failover_candidate());
+            .and_then(|it| it.failover_candidate())
+            .filter(|_| !self.must_log_in());
         let notice = match &self.scaled_down_to {
             Some(target) => failover::scaled_down_packet(&self.node_id, target),
             None => failover::disconnect_packet(
@@ -426,11 +458,11 @@ impl Connection {
     }
 }
 
-/// Whether the next frame, which may be incomplete, requests a session.
-fn creates_session(input: &[u8]) -> bool {
+/// Whether the next frame, which may be incomplete, can have credentials.
+fn may_log_in(input: &[u8]) -> bool {
     matches!(
         next_kind(input),
-        Some(Kind::CreateSession | Kind::CreateSessionV2)
+        Some(Kind::CreateSession | Kind::CreateSessionV2 | Kind::CheckForFailover)
     )
 }
 
@@ -529,6 +561,17 @@ impl protocol::Connection for Connection {
 
     fn guard_passwords(&mut self, guard: Box<dyn PasswordGuard>) {
         self.password_guard = Some(guard);
+    }
+
+    fn admit_member(&mut self) {
+        (self.is_member, self.is_logged_in) = (true, true);
+    }
+
+    fn login_proof(&self) -> Proof {
+        match self.login {
+            Some(Pending::Session(_)) if !self.is_passive() => Proof::Ordinary,
+            _ => Proof::WithoutSession,
+        }
     }
 
     fn limit_login(&mut self, expiry: Option<Box<LoginExpiry>>) {

@@ -35,6 +35,7 @@ use hind_model::time::Now;
 use sha1::{Digest, Sha1};
 
 use crate::body::{self, Description};
+use crate::client::Client;
 use crate::codec::{self, Dialect, Head, HeadBuilder};
 use crate::convert;
 use envelope::Envelope;
@@ -87,6 +88,18 @@ impl Encoder {
             duplicate_id,
             route_property: route_property.map(|_| format!("{ROUTE_TO}{}", forward.queue)),
         }
+    }
+
+    /// The encoder for the broker at the other end of `client`.
+    pub(crate) fn for_target(
+        forward: &Forward,
+        client: &Client,
+        embedding: Option<Arc<dyn Embedding>>,
+    ) -> Self {
+        let mut encoder = Self::new(forward, client.hind_node_id().is_some(), embedding);
+        let large_min = &mut encoder.forward.min_large_message_size;
+        *large_min = client.large_message_size_min(*large_min);
+        encoder
     }
 
     /// The address that the message is sent to, for producer credit.
@@ -152,7 +165,12 @@ impl Encoder {
             _ => outgoing.message.body.len(),
         };
         if size < large_min && outgoing.message.body.large().is_none() {
-            return Encoded::Whole(self.whole(outgoing, now, &mut out.scratch));
+            let whole = self.whole(outgoing, now, &mut out.scratch);
+            // Artemis limits the frame, in which a text takes up to twice its size.
+            let encoded = (whole.body.len() + whole.head.encoded_len()) as u64;
+            if encoded < large_min || self.is_hind || size == 0 {
+                return Encoded::Whole(whole);
+            }
         }
         Encoded::Large(Box::new(self.large(outgoing, delivery, download, now, out)))
     }

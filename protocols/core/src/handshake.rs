@@ -3,29 +3,27 @@
 //! cluster members (3).
 
 use hind_model::command::Command;
-use hind_model::event::Refusal;
-use hind_model::id::Ticket;
-use hind_model::protocol::{Login, Outbound};
+use hind_model::protocol::Outbound;
+use hind_model::security::rights::PeerRole;
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
 use crate::channel::Channel;
 use crate::cluster;
+use crate::codec::connect::{self, Plain};
 use crate::codec::packet::cluster::ClusterConnectReply;
 use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::replication::BackupRegistrationFailed;
 use crate::codec::packet::session::{CreateSession, CreateSessionResponse};
-use crate::codec::packet::topology::CheckForFailoverReply;
-use crate::codec::{Packet, Version, channel};
+use crate::codec::packet::topology::{CheckForFailover, CheckForFailoverReply};
+use crate::codec::{Frame, Malformed, Packet, Version, channel};
 use crate::connection::Connection;
 use crate::context::send_packet;
 use crate::greeting;
-use crate::refusal;
+use crate::login::{BeforeLogin, Pending};
 use crate::session::Session;
 use crate::topology::Subscription;
 
-/// The ticket of a login. No request of a session uses it.
-pub(crate) const LOGIN: Ticket = Ticket(0);
 /// The maximum number of sessions on one connection.
 const SESSIONS_MAX: usize = 10_000;
 
@@ -35,6 +33,7 @@ impl Connection {
         match packet {
             Packet::Ping(ping) => {
                 self.ttl.ping(now, ping);
+                self.has_pinged = true;
                 send_packet(packet, channel::CONTROL, self.version, out);
                 self.each_session(out, Session::confirm_all);
             }
@@ -51,6 +50,9 @@ impl Connection {
                     true => Subscription::Member,
                     false => Subscription::Client,
                 };
+                if self.must_log_in() {
+                    return self.send_placeholder(out);
+                }
                 self.send_topology(now, out);
                 if self.is_passive() {
                     self.disconnect_and_unblock(out);
@@ -61,26 +63,58 @@ impl Connection {
     }
 
     /// Handles a packet on channel 1: session creation, reattachment or the failover check.
-    pub(crate) fn handle_session_channel(&mut self, now: Now, packet: Packet, out: &mut Outbound) {
+    pub(crate) fn handle_session_channel(
+        &mut self,
+        now: Now,
+        frame: &Frame,
+        out: &mut Outbound,
+    ) -> Result<(), Malformed> {
         self.closing.record_call(now.monotonic);
-        if self.is_passive() || self.closing.has_begun() {
-            // A reconnecting client calls here before it subscribes to the topology.
-            return match packet {
-                Packet::CheckForFailover(check) if check.node_id.is_none() => {
-                    self.decline(now, out)
+        let sends_away = self.sends_away();
+        match Packet::decode(frame, self.version)? {
+            Packet::CheckForFailover(check) => {
+                let BeforeLogin {
+                    hides_topology,
+                    guards_sessions,
+                    ..
+                } = self.before_login;
+                let is_checked = (hides_topology || guards_sessions) && !sends_away;
+                // The federation of Artemis 2.57 sends empty credentials here, and its real ones with the session.
+                match connect::credentials(frame)?.filter(|it| *it != Plain::default()) {
+                    Some(Plain { user, password }) if is_checked && self.proved.is_none() => {
+                        self.log_in(Pending::Connect(check), Credentials { user, password }, out);
+                    }
+                    _ => self.check_for_failover(now, &check, out),
                 }
-                _ => self.disconnect_and_unblock(out),
-            };
-        }
-        match packet {
+            }
+            _ if sends_away => self.disconnect_and_unblock(out),
             Packet::CreateSession(create) => self.create_session(create, out),
             Packet::ReattachSession(wanted) => self.reattach(wanted, out),
-            Packet::CheckForFailover(_) => self.answer_failover_check(true, out),
             _ => {}
+        }
+        Ok(())
+    }
+
+    /// Answers a failover check, which a reconnecting client makes before it subscribes to the topology.
+    pub(crate) fn check_for_failover(
+        &mut self,
+        now: Now,
+        check: &CheckForFailover,
+        out: &mut Outbound,
+    ) {
+        match (self.sends_away(), &check.node_id) {
+            (false, _) => self.answer_failover_check(true, out),
+            (true, None) => self.decline(now, out),
+            (true, Some(_)) => self.disconnect_and_unblock(out),
         }
     }
 
-    fn answer_failover_check(&self, ok_to_failover: bool, out: &mut Outbound) {
+    /// Whether this broker answers a call by disconnecting the client. A passive broker names the active one only after a login.
+    fn sends_away(&self) -> bool {
+        self.closing.has_begun() || self.is_passive() && !self.must_log_in()
+    }
+
+    pub(crate) fn answer_failover_check(&self, ok_to_failover: bool, out: &mut Outbound) {
         let reply = Packet::CheckForFailoverReply(CheckForFailoverReply { ok_to_failover });
         send_packet(&reply, channel::SESSION, self.version, out);
     }
@@ -103,14 +137,22 @@ impl Connection {
     pub(crate) fn handle_cluster_channel(&mut self, packet: Packet, out: &mut Outbound) {
         match packet {
             Packet::ClusterConnect(connect) => {
-                let credentials = Credentials {
+                let credentials = self.resolved(Credentials {
                     user: Some(connect.user),
                     password: Some(connect.password),
-                };
+                });
                 let is_right = self.options.cluster_user.as_ref() == Some(&credentials);
                 let guard = self.password_guard.as_ref();
                 self.is_member = guard.map_or(is_right, |it| it.admits(&credentials, is_right));
                 let authorized = self.is_member;
+                self.has_cluster_login = authorized;
+                if authorized {
+                    self.reveal_topology(self.read_at, out);
+                }
+                if self.is_passive() && self.subscription != Subscription::None && authorized {
+                    // A reply would make the member take this broker for the active one.
+                    return self.disconnect_and_unblock(out);
+                }
                 let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
                 send_packet(&reply, channel::CLUSTER, self.version, out);
             }
@@ -176,40 +218,34 @@ impl Connection {
             user: create.username.clone(),
             password: create.password.take(),
         };
-        self.is_member_login = self.options.cluster_user.as_ref() == Some(&credentials);
-        out.login = Some(Login {
-            credentials,
-            exchanged: None,
-            takes_over: None,
-            ticket: LOGIN,
-        });
-        self.login = Some(create);
+        self.log_in(Pending::Session(create), credentials, out);
     }
 
     /// The pending login has succeeded: opens the session.
     pub(crate) fn logged_in(&mut self, identity: Identity, out: &mut Outbound) {
-        let Some(create) = self.login.take() else {
+        let Some(Pending::Session(create)) = self.login.take() else {
             return;
         };
         let Some(channel) = Channel::new(create.channel, create.confirmation_window) else {
             return;
         };
         let number = create.channel as u32;
+        // Before the response, so that the client knows the backup as soon as it has a session.
+        self.reveal_topology(self.read_at, out);
+        let known_as = self.offer_reattachment(&create.name, &identity, out);
         let mut session = Session::open(channel, &create, identity, &mut self.cx(out).0);
+        session.known_as = known_as;
         session.login_expiry = self.expiries.for_new_session();
+        if self.has_cluster_login || self.subscription == Subscription::Member {
+            out.commands
+                .push(Command::Peer(session.id(), PeerRole::Cluster));
+        }
         self.sessions.insert(number, session);
         let created = CreateSessionResponse {
             version: Version::NEWEST.number(),
         };
         let created = Packet::CreateSessionResponse(created);
         send_packet(&created, channel::SESSION, self.version, out);
-    }
-
-    /// The pending login has failed.
-    pub(crate) fn login_refused(&mut self, refusal: &Refusal, out: &mut Outbound) {
-        if self.login.take().is_some() {
-            self.refuse_session(refusal::exception(refusal), refusal.to_string(), out);
-        }
     }
 
     pub(crate) fn refuse_session(&mut self, code: i32, text: String, out: &mut Outbound) {

@@ -41,6 +41,7 @@ mod greeting;
 mod handshake;
 mod hornetq;
 mod large_text;
+mod login;
 mod login_expiry;
 mod options;
 pub mod outgoing;
@@ -65,5 +66,9 @@ pub use channel::{Channel, OutOfStep, SentFrame, is_confirmable};
 pub use connection::Connection;
 #[doc(hidden)]
 pub use forwarded::tunnelled::tunnelling;
+#[doc(hidden)]
+pub use greeting::proof_opening;
+#[doc(hidden)]
+pub use login::BeforeLogin;
 pub use options::Options;
 pub use ttl::{ConnectionTtl, DEFAULT_TTL};

@@ -11,7 +11,9 @@ pub(crate) const fn exception(refusal: &Refusal) -> i32 {
         Refusal::NotAuthenticated { .. }
         | Refusal::NotAuthorized { .. }
         | Refusal::QueueLimit { .. } => code::SECURITY_EXCEPTION,
-        Refusal::SessionLimit { .. } => code::SESSION_CREATION_REJECTED,
+        Refusal::SessionLimit { .. } | Refusal::LoginUnavailable(_) => {
+            code::SESSION_CREATION_REJECTED
+        }
         Refusal::AddressMissing(_) => code::ADDRESS_DOES_NOT_EXIST,
         Refusal::QueueMissing(_) | Refusal::NoHistory(_) => code::QUEUE_DOES_NOT_EXIST,
         Refusal::RoutingTypeMismatch(_) => code::UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS,

@@ -11,8 +11,9 @@ use bytes::BytesMut;
 use hind_model::topology::{self, Member, Topology, host_and_port};
 
 use crate::cluster;
+use crate::codec::connect;
 use crate::codec::hornetq::LAST_OF_HORNETQ_CLASSES;
-use crate::codec::packet::topology::SubscribeTopology;
+use crate::codec::packet::topology::{CheckForFailoverReply, SubscribeTopology};
 use crate::codec::{Dialect, Form, Frame, Kind, Malformed, Packet, Parameter, Version, channel};
 use crate::connection::GUEST_FRAME_MAX;
 use crate::failover::disconnect_packet;
@@ -46,6 +47,37 @@ impl FirstRequest {
             .or(undecided)
     }
 
+    /// Takes a failover check without credentials out of the opening, and returns the reply that lets the client go on. It then
+    /// subscribes to the topology, and so shows its version. `Some(None)`: there is no such check. `None`: more is needed.
+    #[doc(hidden)]
+    pub fn accept_failover_check(input: &mut BytesMut) -> Option<Option<BytesMut>> {
+        let Some((frame, at)) = find(input, |kind| kind == Kind::CheckForFailover)? else {
+            return Some(None);
+        };
+        if connect::credentials(&frame) != Ok(None) {
+            return Some(None);
+        }
+        let rest = input.split_off(at).split_off(frame.size());
+        input.extend_from_slice(&rest);
+        let (ok_to_failover, mut bytes) = (true, BytesMut::new());
+        let reply = Packet::CheckForFailoverReply(CheckForFailoverReply { ok_to_failover });
+        reply.encode(channel::SESSION, Version::NEWEST, &mut bytes);
+        Some(Some(bytes))
+    }
+
+    /// Whether the client of this opening follows a redirect; `None`: more is needed.
+    #[doc(hidden)]
+    pub fn follows_redirects(input: &[u8]) -> Option<bool> {
+        let request = find(input, |kind| kind != Kind::Ping)?;
+        let version = match request.map(|(frame, _)| Packet::decode(&frame, Version::default())) {
+            Some(Ok(Packet::SubscribeTopology(it))) => {
+                it.client_version.0.map(Version::spoken_with)
+            }
+            _ => None,
+        };
+        Some(version.is_some_and(|it| it.disconnect_form() >= 3))
+    }
+
     fn read(frames: &mut BytesMut) -> Result<Option<Self>, Malformed> {
         let mut found = None;
         loop {
@@ -64,6 +96,24 @@ impl FirstRequest {
                 }
                 _ => return Ok(found.or(Some(Self::Other))),
             }
+        }
+    }
+}
+
+/// The first frame of a wanted type within an opening, and its offset. `Some(None)`: it has none. `None`: more is needed.
+fn find(input: &[u8], is_wanted: impl Fn(Kind) -> bool) -> Option<Option<(Frame, usize)>> {
+    let length = input.len().min(OPENING_MAX);
+    let mut frames = BytesMut::from(&input[..length]);
+    Dialect::take(&mut frames);
+    loop {
+        let at = length - frames.len();
+        match Frame::take(&mut frames, OPENING_MAX) {
+            Ok(Some(frame)) if frame.kind().is_ok_and(&is_wanted) => {
+                return Some(Some((frame, at)));
+            }
+            Ok(Some(_)) => {}
+            Ok(None) if length < OPENING_MAX => return None,
+            Ok(None) | Err(_) => return Some(None),
         }
     }
 }
@@ -116,6 +166,16 @@ impl ActiveBroker {
         })
     }
 
+    /// The same with these parameters of its connector, unless it has named some. With security it names none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or_reach(mut self, reach: &[(String, String)]) -> Self {
+        if self.reach.is_empty() {
+            self.reach = reach.to_vec();
+        }
+        self
+    }
+
     /// The same pair as reached through acceptors whose ports are `offset` above those of the connectors.
     pub fn with_port_offset(self, offset: i32) -> Option<Self> {
         let shifted = |address: &str| {
@@ -143,6 +203,9 @@ pub struct RelayHandshake {
     has_dialect: bool,
     /// Known once the client has subscribed to the topology.
     version: Option<Version>,
+    /// The handshake lasts until the active broker has granted a session.
+    awaits_session: bool,
+    has_session: bool,
     /// Bytes for the active broker, drained by the host.
     pub to_active: BytesMut,
     /// Bytes for the client, drained by the host. They end at a frame boundary.
@@ -157,9 +220,19 @@ impl RelayHandshake {
             event,
             has_dialect: false,
             version: None,
+            awaits_session: false,
+            has_session: false,
             to_active: BytesMut::new(),
             to_client: BytesMut::new(),
         }
+    }
+
+    /// Makes the handshake last until the client has logged in, so that it is told no address before.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn until_login(mut self) -> Self {
+        self.awaits_session = true;
+        self
     }
 
     /// Forwards whole frames of the client. `true`: the handshake is over, and what is left in either input is to be
@@ -178,8 +251,11 @@ impl RelayHandshake {
             self.has_dialect = true;
         }
         loop {
+            if self.has_session {
+                return Ok(true);
+            }
             if let Some(Kind::CreateSession | Kind::CreateSessionV2 | Kind::ReattachSession) =
-                next_kind(input)
+                next_kind(input).filter(|_| !self.awaits_session)
             {
                 self.announce_failover_target();
                 return Ok(true);
@@ -202,7 +278,13 @@ impl RelayHandshake {
     /// # Errors
     /// A frame has an impossible length.
     pub fn receive_from_active(&mut self, input: &mut BytesMut) -> Result<(), Malformed> {
-        while let Some(bytes) = whole_frame(input)? {
+        while !self.has_session
+            && let Some(bytes) = whole_frame(input)?
+        {
+            if self.awaits_session && grants_session(&bytes) {
+                self.has_session = true;
+                self.announce_failover_target();
+            }
             self.to_client.extend_from_slice(&bytes);
         }
         Ok(())
@@ -283,6 +365,20 @@ impl FrameBoundary {
             0 => self.rest,
             passed => Self::LENGTH_BYTES - passed,
         }
+    }
+}
+
+/// Whether a whole frame of the active broker creates or reattaches a session.
+fn grants_session(bytes: &[u8]) -> bool {
+    let frame = Frame::take(&mut BytesMut::from(bytes), GUEST_FRAME_MAX);
+    match frame
+        .ok()
+        .flatten()
+        .map(|it| Packet::decode(&it, Version::default()))
+    {
+        Some(Ok(Packet::CreateSessionResponse(_))) => true,
+        Some(Ok(Packet::ReattachSessionResponse(it))) => it.reattached,
+        _ => false,
     }
 }
 

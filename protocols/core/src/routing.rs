@@ -11,7 +11,9 @@ use crate::codec::channel;
 use crate::codec::packet::connection::{DisconnectNotice, code, reason};
 use crate::connection::Connection;
 use crate::context::send_packet;
+use crate::login::Pending;
 use crate::session::Session;
+use crate::topology::Subscription;
 
 impl Connection {
     /// The pending login has succeeded. A cluster member is never routed, because its bridge is meant for this very node.
@@ -23,6 +25,18 @@ impl Connection {
         if let Some(identity) = admitted {
             self.logged_in(identity, out);
         }
+    }
+
+    /// Answers a request for a session at a passive broker, whose login has succeeded.
+    pub(crate) fn send_to_active_broker(&mut self, out: &mut Outbound) {
+        if self.subscription == Subscription::Member || self.version.disconnect_form() < 3 {
+            self.send_topology(self.read_at, out);
+            return self.disconnect_and_unblock(out);
+        }
+        self.disconnect(out);
+        // With this code a client that is failing over follows the redirect, and logs no error.
+        let text = "AMQ229237: This broker is passive, and has redirected the connection";
+        self.refuse_session(code::ROUTING, text.to_owned(), out);
     }
 
     /// As Artemis does, this leaves the socket to the client, which would take a close for a failure.
@@ -61,7 +75,10 @@ impl Routable for Connection {
 
     fn arrival(&self) -> Option<Arrival<'_>> {
         let identity = self.routing.waiting().filter(|_| !self.is_closed)?;
-        let client_id = self.login.as_ref()?.client_id.0.as_ref();
+        let Some(Pending::Session(create)) = &self.login else {
+            return None;
+        };
+        let client_id = create.client_id.0.as_ref();
         Some(Arrival {
             identity,
             client_id: client_id.and_then(Option::as_deref),

@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::id::{ConsumerId, SessionId, Ticket, TransactionId};
-use hind_model::protocol::Reattachment;
+use hind_model::protocol::{Outbound, Reattachment};
 use hind_model::security::login::LoginExpiry;
+use hind_model::security::rights::PeerRole;
 use hind_model::security::user::Identity;
+use hind_model::site::FEDERATION_NAME;
 
 use crate::channel::{Channel, is_confirmable};
 use crate::codec::packet::connection::PacketsConfirmed;
@@ -45,6 +47,8 @@ pub(crate) struct Session {
     pub channel: Channel,
     /// The name that the client gave the session. Reattachment finds the session by it.
     pub name: Arc<str>,
+    /// The name under which the host knows it; `None`: no client may reattach it.
+    pub known_as: Option<Arc<str>>,
     pub mode: SessionMode,
     pub consumers: BTreeMap<u32, Consumer>,
     /// The open local transaction, or the current XA branch.
@@ -80,6 +84,7 @@ impl Session {
         let session = Self {
             channel,
             name: create.name.as_str().into(),
+            known_as: None,
             mode: SessionMode {
                 xa: create.xa,
                 auto_commit_sends: create.auto_commit_sends,
@@ -106,8 +111,6 @@ impl Session {
         };
         cx.submit(Command::Session(session.id(), open));
         cx.submit(Command::Session(session.id(), SessionCommand::Stop(None)));
-        let name = Arc::clone(&session.name);
-        cx.out.succession.push(Reattachment::Known(name));
         session
     }
 
@@ -128,7 +131,13 @@ impl Session {
 
     /// Whether the session can be reattached over another connection.
     pub fn can_reattach(&self) -> bool {
-        self.channel.is_resumable() && !self.is_closed
+        self.channel.is_resumable() && self.known_as.is_some()
+    }
+
+    /// Takes its name from the host, so that no client reattaches it.
+    pub fn forget(&mut self, out: &mut Outbound) {
+        let name = self.known_as.take();
+        out.succession.extend(name.map(Reattachment::Forgotten));
     }
 
     /// A new id for an upload or download.
@@ -212,8 +221,7 @@ impl Session {
             self.send_confirmation(confirmed, cx);
         }
         self.is_closed = true;
-        let name = Arc::clone(&self.name);
-        cx.out.succession.push(Reattachment::Forgotten(name));
+        self.forget(cx.out);
         self.consumers.clear();
         self.upload = None;
         let ticket = cx.ticket(&self.channel, Expected::Closed);
@@ -230,6 +238,10 @@ impl Session {
         cx: &mut Context<'_>,
     ) {
         self.is_jms |= key == JMS_SESSION;
+        // This is all the handshake that a Core federation has.
+        if key == FEDERATION_NAME && self.consumers.is_empty() {
+            cx.submit(Command::Peer(self.id(), PeerRole::CoreFederation));
+        }
         let ticket = requires_response.then(|| cx.ticket(&self.channel, Expected::Null(None)));
         let metadata = Metadata {
             key: key.into(),

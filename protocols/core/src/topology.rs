@@ -13,6 +13,9 @@ use crate::codec::{Packet, Version, channel};
 use crate::connection::Connection;
 use crate::context::send_packet;
 
+/// Lower than the number of any real update. With 0, a client would bring back a node that it has seen leave.
+const PLACEHOLDER_EVENT: i64 = 1;
+
 /// Which part of the topology a connection is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Subscription {
@@ -61,6 +64,38 @@ impl Connection {
         }
     }
 
+    /// Ends the wait of a subscriber that has not logged in, with a node that has no connector. The client takes the one that
+    /// it has connected with, and the real topology replaces it.
+    ///
+    /// Artemis sends a node of its own for this, which clients without `ha` never remove and go on dialling.
+    pub(crate) fn send_placeholder(&self, out: &mut Outbound) {
+        let mut node = Member {
+            node_id: Arc::clone(&self.node_id),
+            event: PLACEHOLDER_EVENT,
+            ..Member::default()
+        };
+        // Only the relay of a passive peer subscribes without a ping. It learns no more than where it has connected to.
+        let is_probe = self.subscription == Subscription::Member && !self.has_pinged;
+        if let Some(topology) = self.topology.as_ref().filter(|it| is_probe && it.is_here) {
+            (node.event, node.active) = (Topology::event(0, true, 0), topology.active.clone());
+        }
+        let packet = cluster::placeholder(&node, self.version);
+        if !matches!(self.routing, Routing::Off) {
+            // See `send_topology`.
+            send_control(&packet, self.version, out);
+        }
+        send_control(&packet, self.version, out);
+    }
+
+    /// The client has logged in. Sends the topology if it has had only the placeholder.
+    pub(crate) fn reveal_topology(&mut self, now: Now, out: &mut Outbound) {
+        let was_hidden = self.must_log_in();
+        self.is_logged_in = true;
+        if was_hidden && self.subscription != Subscription::None {
+            self.send_topology(now, out);
+        }
+    }
+
     /// Takes a new topology from the engine, and sends subscribers what has changed.
     pub(crate) fn update_topology(&mut self, topology: Arc<Topology>, out: &mut Outbound) {
         let known = self.topology.as_ref();
@@ -69,6 +104,10 @@ impl Connection {
         }
         let is_newer = known.is_none_or(|known| known.event < topology.event);
         self.node_id = Arc::clone(&topology.node_id);
+        if self.must_log_in() {
+            self.topology = Some(topology);
+            return;
+        }
         if is_newer && self.subscription != Subscription::None && topology.active.is_some() {
             self.send_node(&cluster::own_node(&topology), false, out);
         }

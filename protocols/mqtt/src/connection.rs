@@ -298,6 +298,9 @@ impl Connection {
                 }
             }
             Event::Topology(topology) => self.topology = Some(topology),
+            Event::Dismissed(why) => {
+                self.fail(&Fault::refused(Reason::AdministrativeAction, why), out);
+            }
             Event::Stopping => {
                 let what = "the broker is stopping";
                 let reason = match self.redirect_target() {

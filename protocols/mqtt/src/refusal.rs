@@ -12,7 +12,9 @@ pub(crate) fn of_connect(refusal: &Refusal) -> Reason {
         Refusal::NotAuthorized { .. } => Reason::NotAuthorized,
         Refusal::InvalidName(_) => Reason::ClientIdentifierNotValid,
         Refusal::LimitReached(_) | Refusal::SessionLimit { .. } => Reason::QuotaExceeded,
-        Refusal::Stopping | Refusal::StorageFailure => Reason::ServerUnavailable,
+        Refusal::Stopping | Refusal::StorageFailure | Refusal::LoginUnavailable(_) => {
+            Reason::ServerUnavailable
+        }
         // Artemis uses this code for a client id in use, too.
         _ => Reason::UnspecifiedError,
     }

@@ -385,6 +385,11 @@ impl Connection {
             ) => {
                 self.close(Close::Refused(Refusal::Stopping.to_string()), out);
             }
+            // After an exception, a `failover:` client would not try again.
+            (Event::Refused(_, refusal @ Refusal::LoginUnavailable(_)), _) => {
+                self.close(Close::Refused(refusal.to_string()), out);
+            }
+            (Event::Dismissed(why), _) => self.close(Close::Refused(why.to_owned()), out),
             (Event::Refused(Some(LOGIN), refusal), _) => self.logged_in(now, Err(refusal), out),
             (Event::Refused(Some(ticket), refusal), _) => {
                 self.reply(now, ticket, Err(refusal), out)

@@ -57,6 +57,7 @@ pub(crate) fn exception(refusal: &Refusal) -> Throwable {
         Refusal::MaxConsumers(_)
         | Refusal::QueueExists(_)
         | Refusal::LinkStolen
+        | Refusal::LoginUnavailable(_)
         | Refusal::Stopping
         | Refusal::StorageFailure => "javax.jms.JMSException",
     };

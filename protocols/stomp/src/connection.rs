@@ -334,6 +334,7 @@ impl Connection {
             | Event::OtherBrokers(_)
             | Event::Outgoing(_) => {}
             Event::Topology(topology) => self.topology = Some(topology),
+            Event::Dismissed(why) => self.fail(&Fault::refused(why), None, out),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
         }
     }

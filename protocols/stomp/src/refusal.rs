@@ -42,6 +42,7 @@ pub(crate) fn fault(refusal: &Refusal) -> Fault {
         | Refusal::LinkStolen
         | Refusal::Unknown(_)
         | Refusal::LimitReached(_)
+        | Refusal::LoginUnavailable(_)
         | Refusal::Stopping
         | Refusal::StorageFailure => refusal.to_string(),
     };

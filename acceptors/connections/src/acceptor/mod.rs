@@ -8,6 +8,7 @@ mod close_order;
 #[doc(hidden)]
 pub mod descriptors;
 pub mod detect;
+mod first_bytes;
 mod http;
 mod log_lines;
 pub mod options;
@@ -37,7 +38,6 @@ use hind_model::security::exchange::Method;
 use hind_system::entropy;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
-use tokio_util::io::poll_read_buf;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -51,7 +51,6 @@ use crate::socket::login_budget::Metered;
 use crate::socket::{Socket, canonical};
 use close_order::HighestDescriptor;
 use descriptors::ClientPermit;
-use detect::Detected;
 use proxy::Origin;
 use standby::ServedBy;
 
@@ -297,10 +296,13 @@ impl Acceptor {
         if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
             return None;
         }
-        let Some((id, machine)) = self.machine(protocol, peer) else {
+        let Some((id, mut machine)) = self.machine(protocol, peer) else {
             self.log_not_implemented(protocol, peer);
             return None;
         };
+        if wire.socket().is_some_and(Socket::is_proved) {
+            machine.admit_member();
+        }
         match self.served(&handshakes).await {
             ServedBy::ThisBroker => {
                 Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
@@ -323,7 +325,7 @@ impl Acceptor {
                     }
                 }
                 let topology = self.shown_topology(protocol, peer.ip(), topology);
-                standby::redirect(&self.context, wire, machine, topology, read).await;
+                Box::pin(self.redirect((wire, peer), machine, topology, read)).await;
                 None
             }
         }
@@ -339,8 +341,7 @@ impl Acceptor {
         let machine = served
             .filter(|served| served.protocol == protocol)
             .find_map(|served| served.machine.as_ref())?;
-        let scram = self.options.scram.as_ref().and_then(|it| it.desk.as_ref());
-        let exchanges = scram.filter(|_| protocol == Protocol::Amqp);
+        let exchanges = self.scram_checker(protocol);
         let mut methods = exchanges.unwrap_or(&self.login).methods();
         if let (Protocol::Amqp, Some(gssapi)) = (protocol, &self.gssapi) {
             methods = methods.iter().chain([gssapi]).cloned().collect();
@@ -360,6 +361,12 @@ impl Acceptor {
             machine.guard_passwords(self.context.throttle.guard(peer.ip()));
         }
         Some((id, machine))
+    }
+
+    /// The realm of SCRAM logins, if it is not that of other logins.
+    fn scram_checker(&self, protocol: Protocol) -> Option<&Arc<LoginChecker>> {
+        let scram = self.options.scram.as_ref().and_then(|it| it.desk.as_ref());
+        scram.filter(|_| protocol == Protocol::Amqp)
     }
 
     fn connection(
@@ -394,57 +401,9 @@ impl Acceptor {
             certificate: wire.socket().and_then(Socket::certificate).map(Arc::new),
             handshake: handshake.filter(|_| !protocol.opens_sessions_later()),
         };
-        Connection::begin(context, id, wire, machine, read, facts, entrance)
-    }
-
-    /// Reads until the protocol is detected. `None`: the connection is closed, or was handed to the peers or the vote server.
-    async fn detect_protocol(
-        &self,
-        mut socket: Socket,
-        peer: SocketAddr,
-    ) -> Option<(Wire, Protocol, BytesMut)> {
-        let mut read = BytesMut::new();
-        loop {
-            socket.readable().await.ok()?;
-            read.reserve(detect::BYTES_MAX * 2);
-            let more = poll_fn(|cx| poll_read_buf(Pin::new(&mut socket), cx, &mut read)).await;
-            if more.ok()? == 0 {
-                return None;
-            }
-            match detect::detect(&read, &self.protocols) {
-                Detected::Protocol(protocol) => {
-                    return Some((Wire::Plain(socket), protocol, read));
-                }
-                Detected::Peer => {
-                    // Peers and voters have 4 KiB for their greeting, which carries their credentials.
-                    socket.exempt();
-                    tokio::spawn(Arc::clone(&self.context.peers).admit(socket, read));
-                    return None;
-                }
-                Detected::Voter => {
-                    socket.exempt();
-                    if let Some(vote_server) = self.context.vote_server.get() {
-                        tokio::spawn(Arc::clone(vote_server).vote(socket, read));
-                    }
-                    return None;
-                }
-                Detected::BackupRequest => {
-                    socket.exempt();
-                    self.context.peers.pass_backup_request(socket, read);
-                    return None;
-                }
-                Detected::Http => return Box::pin(self.accept_http(socket, read, peer)).await,
-                Detected::More => {}
-                Detected::Proxy if !self.options.proxy_protocol => {
-                    self.log_proxy_violation(peer);
-                    return None;
-                }
-                Detected::Proxy | Detected::Unknown => {
-                    self.log_not_enabled(&read, peer);
-                    return None;
-                }
-            }
-        }
+        let mut connection = Connection::begin(context, id, wire, machine, read, facts, entrance);
+        connection.set_exchanges(self.scram_checker(protocol));
+        connection
     }
 }
 

@@ -138,7 +138,14 @@ impl Acceptor {
         }
         let connecting = async {
             let request = timeout(FIRST_REQUEST_TIMEOUT, first_request(client, read)).await;
-            match self.needs_relay(request.ok()??, peer.ip(), topology) {
+            let request = request.ok()??;
+            let mut needs_relay = self.needs_relay(request, peer.ip(), topology);
+            if request == FirstRequest::FailoverCheck && self.hides_topology() {
+                // A redirect now needs a login, in the middle of which a client before 2.18 must not be sent away.
+                let follows = timeout(FIRST_REQUEST_TIMEOUT, follows_redirects(client, read)).await;
+                needs_relay |= follows.ok()? == Some(false);
+            }
+            match needs_relay {
                 true => self.upstream(topology).await,
                 false => None,
             }
@@ -155,6 +162,9 @@ impl Acceptor {
         let sequence = (self.context.connection_id().0 << 2) % 1024;
         let event = i64::try_from(self.context.clock.now().wall << 10 | sequence).unwrap_or(0);
         let mut handshake = RelayHandshake::new(upstream.active, event);
+        if self.hides_topology() {
+            handshake = handshake.until_login();
+        }
         let (active, mut downward) = (&mut upstream.socket, None);
         let mut serves = self.context.serves.subscribe();
         let redirects = tokio::select! {
@@ -171,6 +181,12 @@ impl Acceptor {
             let _ = timeout(REDIRECT_TIMEOUT, ending).await;
         }
         true
+    }
+
+    /// Whether its Core clients are told no address before their login.
+    fn hides_topology(&self) -> bool {
+        let written = self.options.params.get("coreConnectionSecurityEnabled");
+        self.context.is_secured && written.is_none_or(|it| it != "false")
     }
 
     fn needs_relay(&self, request: FirstRequest, host: IpAddr, topology: &Topology) -> bool {
@@ -244,9 +260,10 @@ impl Acceptor {
     async fn locate(&self, topology: &Topology) -> Option<ActiveBroker> {
         let address = topology.failover_candidate()?;
         let socket = self.context.peers.dialer().connect(address).await.ok()?;
-        let mut active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
-        if topology.active.is_some() {
-            // The peer may have another backup than this broker.
+        let active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
+        let mut active = active.or_reach(self.context.peers.dialer().reach());
+        if topology.active.is_some() || active.backup.is_none() {
+            // The peer may have another backup than this broker. With security it names none.
             active.backup.clone_from(&self.context.turn.pair_address);
         }
         let own = active.backup.as_deref();
@@ -359,6 +376,23 @@ async fn first_request(client: &mut Socket, read: &mut BytesMut) -> Option<First
     loop {
         if let Some(request) = FirstRequest::of(read) {
             return Some(request);
+        }
+        client.read_buf(read).await.ok().filter(|it| *it > 0)?;
+    }
+}
+
+/// Lets a client go on whose failover check has no credentials, and tells whether it follows a redirect.
+async fn follows_redirects(client: &mut Socket, read: &mut BytesMut) -> Option<bool> {
+    let mut reply = loop {
+        match FirstRequest::accept_failover_check(read) {
+            Some(reply) => break reply?,
+            None => client.read_buf(read).await.ok().filter(|it| *it > 0)?,
+        };
+    };
+    send(client, &mut reply).await.ok()?;
+    loop {
+        if let Some(follows) = FirstRequest::follows_redirects(read) {
+            return Some(follows);
         }
         client.read_buf(read).await.ok().filter(|it| *it > 0)?;
     }

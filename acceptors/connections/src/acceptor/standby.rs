@@ -3,7 +3,7 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,11 +11,13 @@ use bytes::BytesMut;
 use hind_model::event::Event;
 use hind_model::protocol::Outbound;
 use hind_model::topology::Topology;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, ProtocolMachine};
 use crate::connection::wire::Wire;
-use crate::connection::{Protocol, SharedContext, close_gracefully};
+use crate::connection::{LoginSource, Protocol, close_gracefully};
+use crate::socket::Socket;
 use crate::socket::outbox::Outbox;
 
 /// The broker that serves a client.
@@ -79,42 +81,58 @@ impl Acceptor {
             ..(*topology).clone()
         })
     }
-}
 
-/// Redirects a client by the means of its protocol, and closes the connection. The node is not involved.
-pub(super) async fn redirect(
-    context: &SharedContext,
-    wire: Wire,
-    machine: ProtocolMachine,
-    topology: Arc<Topology>,
-    read: BytesMut,
-) {
-    /// How long a client may take for its handshake and to read the redirect.
-    const REDIRECT_TIMEOUT: Duration = Duration::from_secs(10);
-    let answered = answer(context, wire, machine, topology, read);
-    // A client that misses the redirect reconnects by itself.
-    let _ = tokio::time::timeout(REDIRECT_TIMEOUT, answered).await;
-}
+    /// Redirects a client by the means of its protocol, and closes the connection. The node is not involved.
+    pub(super) async fn redirect(
+        &self,
+        client: (Wire, SocketAddr),
+        machine: ProtocolMachine,
+        topology: Arc<Topology>,
+        read: BytesMut,
+    ) {
+        /// How long a client may take for its handshake and login, and to read the redirect.
+        const REDIRECT_TIMEOUT: Duration = Duration::from_secs(20);
+        // A client that misses the redirect reconnects by itself.
+        let _ = timeout(
+            REDIRECT_TIMEOUT,
+            self.answer(client, machine, topology, read),
+        )
+        .await;
+    }
 
-async fn answer(
-    context: &SharedContext,
-    mut wire: Wire,
-    mut machine: ProtocolMachine,
-    topology: Arc<Topology>,
-    mut read: BytesMut,
-) -> io::Result<()> {
-    let (mut out, mut outbox) = (Outbound::default(), Outbox::default());
-    machine.event(context.clock.now(), Event::Topology(topology), &mut out);
-    loop {
-        let received = machine.receive(context.clock.now(), &mut read, &mut out);
-        outbox.take(&mut out.bytes);
-        if received.is_err() || out.close.is_some() {
-            return close_gracefully(wire, outbox).await;
-        }
-        poll_fn(|cx| wire.poll_write(cx, &mut outbox)).await?;
-        read.reserve(4096);
-        if poll_fn(|cx| wire.poll_read(cx, &mut read)).await? == 0 {
-            return Ok(());
+    async fn answer(
+        &self,
+        (mut wire, peer): (Wire, SocketAddr),
+        mut machine: ProtocolMachine,
+        topology: Arc<Topology>,
+        mut read: BytesMut,
+    ) -> io::Result<()> {
+        let (mut out, mut outbox) = (Outbound::default(), Outbox::default());
+        let clock = self.context.clock;
+        machine.event(clock.now(), Event::Topology(topology), &mut out);
+        loop {
+            let received = machine.receive(clock.now(), &mut read, &mut out);
+            outbox.take(&mut out.bytes);
+            if received.is_err() || out.close.is_some() {
+                return close_gracefully(wire, outbox).await;
+            }
+            poll_fn(|cx| wire.poll_write(cx, &mut outbox)).await?;
+            if let Some(login) = out.login.take() {
+                let applicant = LoginSource {
+                    throttle: &self.context.throttle,
+                    checker: &self.login,
+                    peer: Some(peer.ip()),
+                    certificate: wire.socket().and_then(Socket::certificate).map(Arc::new),
+                };
+                for event in applicant.verdict(login, machine.login_proof()).await {
+                    machine.event(clock.now(), event, &mut out);
+                }
+                continue;
+            }
+            read.reserve(4096);
+            if poll_fn(|cx| wire.poll_read(cx, &mut read)).await? == 0 {
+                return Ok(());
+            }
         }
     }
 }

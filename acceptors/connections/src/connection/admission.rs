@@ -7,6 +7,7 @@ use hind_ha::input::Input;
 use hind_model::event::Event;
 use hind_model::protocol::Login;
 
+use super::throttled_login::{LoginSource, WAIT_MAX};
 use super::{Connection, End, gone};
 
 /// What rustls buffers for a client that does not read, in bytes.
@@ -39,8 +40,20 @@ impl Connection {
             drop(account);
             turn.submit(Input::Rejected(id, user));
         };
-        let admitted = self.await_expiry();
-        self.check_throttled(login, rejected, admitted);
+        let proof = self.machine.login_proof();
+        let admitted = self.await_verdict(&login, proof);
+        let source = LoginSource {
+            throttle: &self.registration.context.throttle,
+            checker: &self.entrance.desk,
+            peer: self.source,
+            certificate: self.entrance.certificate.clone(),
+        };
+        let mailbox = Arc::clone(&self.registration.mailbox);
+        if source.check((login, proof), mailbox, rejected, admitted)
+            && let Some(handshake) = self.entrance.handshake.as_mut()
+        {
+            handshake.until = handshake.until.after(WAIT_MAX);
+        }
     }
 
     /// Looks for the result of the login among the events that the machine is about to get.

@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use crate::connection::reattach::Names;
 use crate::connection::routing::Routing;
 use crate::login::LoginChecker;
+use crate::login_recheck::Rechecks;
 use crate::login_throttle::SharedThrottle;
 use crate::peer::Peers;
 use crate::rate_limits::RateLimits;
@@ -55,6 +56,12 @@ pub struct SharedContext {
     /// Throttles logins after wrong passwords.
     #[doc(hidden)]
     pub throttle: Arc<SharedThrottle>,
+    /// `security-enabled`.
+    #[doc(hidden)]
+    pub is_secured: bool,
+    /// Checks the logins of open connections again; `None` if that is turned off.
+    #[doc(hidden)]
+    pub rechecks: Option<Arc<Rechecks>>,
     /// The connections that were refused for `connectionAttemptsPerMinute`.
     #[doc(hidden)]
     pub refused_connections: Mutex<Throttled>,
@@ -74,6 +81,7 @@ impl SharedContext {
     pub fn configure_rates(&self, settings: &RateSettings) {
         self.rates.configure(settings);
         self.throttle.set_off(settings.is_login_throttle_off);
+        self.throttle.set_strict(settings.is_login_throttle_strict);
     }
 
     /// Whom the rate limits have affected.

@@ -56,12 +56,13 @@ use alarm::Alarm;
 use coalescing::Coalescing;
 pub use context::SharedContext;
 use drain::Drain;
-use expiry::PendingExpiry;
+use expiry::Logins;
 pub(crate) use intake::close_gracefully;
 use pacer::Pacer;
 use permits::Permits;
 pub use protocols::Protocol;
 use read_order::ReadOrder;
+pub(crate) use throttled_login::LoginSource;
 use wire::Wire;
 
 #[doc(hidden)]
@@ -111,7 +112,7 @@ pub struct Connection {
     /// The client's address; behind a proxy, that of the PROXY header.
     source: Option<IpAddr>,
     admission: Admission,
-    pending_expiry: Option<PendingExpiry>,
+    logins: Logins,
     /// The protocol sets no time limit for the first login.
     may_stay_anonymous: bool,
     /// This broker has made the connection; see `dialled.rs`.
@@ -203,7 +204,7 @@ impl Connection {
             entrance,
             source,
             admission: Admission::AwaitingCredentials,
-            pending_expiry: None,
+            logins: Logins::default(),
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
             is_dialled: false,
             events: VecDeque::new(),
@@ -342,8 +343,8 @@ impl Connection {
             self.check_socket(now)?;
         }
         self.detect_login_result();
-        if self.pending_expiry.is_some() {
-            self.pass_expiry_on();
+        if self.logins.is_pending() {
+            self.conclude_login();
         }
         if self.registration.pacer.is_holding() {
             self.registration.pacer.notice(&self.events, now.monotonic);

@@ -73,6 +73,9 @@ fn is_answered(command: &Command) -> bool {
         Command::Upload(_, command) => matches!(command, UploadCommand::End { .. }),
         Command::Site(command) => matches!(command, SiteCommand::MaySend(..)),
         Command::Meet(_)
+        | Command::Rights(_)
+        | Command::GivenName(_)
+        | Command::Peer(..)
         | Command::MeetInGroup(..)
         | Command::Outgoing(..)
         | Command::Download(..) => false,

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 
+use aws_lc_rs::digest::{SHA256, digest};
 use bytes::BytesMut;
 use hind_model::id::ConnectionId;
 use hind_model::protocol::Reattachment;
@@ -153,6 +154,7 @@ impl Connection {
                 input: std::mem::take(&mut self.input),
                 outbox: std::mem::take(&mut self.outbox),
             };
+            let name = self.qualified(&name);
             match self.registration.context.names.send(&name, arrival) {
                 Ok(()) => return Err(End::Moved),
                 Err(back) => self.adopt(*back),
@@ -163,18 +165,30 @@ impl Connection {
         Ok(())
     }
 
+    /// A machine's name together with what the machine does not know of an identity: the realm and the client's certificate.
+    fn qualified(&self, name: &str) -> Arc<str> {
+        if !self.registration.context.is_secured {
+            return name.into();
+        }
+        let certificate = self.entrance.certificate.as_deref();
+        let certificate = certificate.map_or(&[][..], |it| it.der());
+        let digest = digest(&SHA256, certificate);
+        format!("{:p} {digest:?} {name}", self.entrance.desk).into()
+    }
+
     pub(super) fn apply_reattachments(&mut self, requests: &mut Vec<Reattachment>) {
-        let names = &self.registration.context.names;
         for request in requests.drain(..) {
+            let names = &self.registration.context.names;
             match request {
                 Reattachment::Known(name) => {
-                    let id = self.registration.id;
+                    let (id, name) = (self.registration.id, self.qualified(&name));
                     let reattachable = self
                         .reattachable
                         .get_or_insert_with(|| Box::new(Reattachable::new(id)));
                     reattachable.take(name, names);
                 }
                 Reattachment::Forgotten(name) => {
+                    let name = self.qualified(&name);
                     if let Some(reattachable) = &mut self.reattachable {
                         reattachable.give_up(&name, names);
                     }

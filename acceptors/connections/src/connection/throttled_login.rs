@@ -1,25 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the [`SharedThrottle`] to a connection's login.
 //!
-//! A login beyond a limit waits instead of being refused, so that a client with the right password needs no retry.
+//! A login beyond a limit waits, and is then checked. The wait is the same for a right and a wrong password, so a guesser must keep
+//! a connection open for each guess. Only strict throttling refuses a login that may be right.
 
+use std::collections::VecDeque;
+use std::future::poll_fn;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::event::Event;
 use hind_model::protocol::Login;
 use hind_model::security::exchange::End;
 use hind_model::security::login::Proof;
+use hind_tls::Certificate;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::Connection;
+use crate::login::{LoginChecker, refuse};
 use crate::login_throttle::{Attempt, Scope, SharedThrottle, Throttled, is_token};
 use crate::login_verdict::{Denial, Expiry};
 use crate::runtime::mailbox::Mailbox;
 
 /// The longest wait for a limit.
-const WAIT_MAX: Duration = Duration::from_secs(10);
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The longest wait for a permit, so that checks which hang at a provider hold up no others of their network.
 const PERMIT_WAIT_MAX: Duration = Duration::from_millis(250);
 
@@ -50,31 +55,39 @@ impl Guess {
             password: &self.password,
             realm: self.realm,
             is_of_broker: false,
+            is_of_web: false,
         }
     }
 
-    /// Waits until the password may be checked. `None`: it is refused. `known` is a limit that it has just met.
+    /// Waits until the password may be checked. An error refuses it. `known` is a limit that it has just met.
     async fn await_turn(
         self,
         checks: Arc<Semaphore>,
         known: Option<Throttled>,
-    ) -> Option<Checking> {
+    ) -> Result<Checking, Denial> {
         let first = match known {
             Some(throttled) => Err(throttled),
             None => self.await_permit(&checks).await,
         };
         let throttled = match first {
-            Ok(permit) => return Some((self, permit)),
+            Ok(permit) => return Ok((self, permit)),
             Err(throttled) => throttled,
         };
         self.throttle.note(&self.attempt(), throttled);
         // A password that is known to be wrong gains nothing by waiting.
-        if throttled.scope == Scope::Password || throttled.retry_after > WAIT_MAX {
-            return None;
+        if throttled.scope == Scope::Password {
+            return Err(Denial::Wrong);
+        }
+        if !self.throttle.is_strict() {
+            tokio::time::sleep(throttled.delay()).await;
+            return Ok((self, None));
+        }
+        if throttled.retry_after > WAIT_MAX {
+            return Err(Denial::Throttled);
         }
         tokio::time::sleep(throttled.retry_after).await;
-        let permit = self.await_permit(&checks).await.ok()?;
-        Some((self, permit))
+        let permit = self.await_permit(&checks).await;
+        Ok((self, permit.map_err(|_| Denial::Throttled)?))
     }
 
     /// Waits for the verdicts of its network's other passwords, and then asks the throttle.
@@ -88,19 +101,35 @@ impl Guess {
     }
 }
 
-impl Connection {
-    /// As [`LoginChecker::check_expiring`](crate::login::LoginChecker::check_expiring), when the throttle allows it.
-    pub(super) fn check_throttled(
-        &mut self,
-        login: Login,
+/// Where a login comes from, and what checks it.
+pub(crate) struct LoginSource<'a> {
+    pub throttle: &'a Arc<SharedThrottle>,
+    pub checker: &'a Arc<LoginChecker>,
+    pub peer: Option<IpAddr>,
+    pub certificate: Option<Arc<Certificate>>,
+}
+
+impl LoginSource<'_> {
+    /// The events that answer the login of a client that has no [`Connection`](super::Connection).
+    pub async fn verdict(self, login: Login, proof: Proof) -> VecDeque<Event> {
+        let (mailbox, mut events) = (Arc::new(Mailbox::default()), VecDeque::new());
+        self.check((login, proof), Arc::clone(&mailbox), drop, |_, _| {});
+        while !mailbox.take(&mut events) {
+            poll_fn(|cx| mailbox.poll_any(cx)).await;
+        }
+        events
+    }
+
+    /// As [`LoginChecker::check_expiring`], when the throttle allows it. Returns whether the login waits for that.
+    pub fn check(
+        &self,
+        (login, proof): (Login, Proof),
+        mailbox: Arc<Mailbox>,
         rejected: impl FnOnce(Option<String>) + Send + 'static,
         admitted: impl FnOnce(&Mailbox, Option<Expiry>) + Send + 'static,
-    ) {
-        let (checker, certificate) = (
-            Arc::clone(&self.entrance.desk),
-            self.entrance.certificate.clone(),
-        );
-        let proof = self.machine.login_proof();
+    ) -> bool {
+        let (checker, certificate) = (Arc::clone(self.checker), self.certificate.clone());
+        let failure_delay = checker.failure_delay();
         let check = move |login, mailbox, checking: Option<Checking>| {
             // The first verdict takes the guess, which frees its permit before a refusal is delayed.
             let succeeding = Arc::new(Mutex::new(checking));
@@ -118,37 +147,46 @@ impl Connection {
             };
             checker.check_expiring(login, proof, certificate, mailbox, rejected, admitted);
         };
-        let mailbox = Arc::clone(&self.registration.mailbox);
         let Some(guess) = self.guess_of(&login).filter(|_| proof != Proof::Kerberos) else {
-            return check(login, mailbox, None);
+            check(login, mailbox, None);
+            return false;
         };
         let checks = guess.throttle.checks_of(guess.peer);
         let mut throttled = None;
         if let Ok(permit) = Arc::clone(&checks).try_acquire_owned() {
             throttled = guess.throttle.check(&guess.attempt()).err();
             if throttled.is_none() {
-                return check(login, mailbox, Some((guess, Some(permit))));
+                check(login, mailbox, Some((guess, Some(permit))));
+                return false;
             }
-        }
-        if let Some(handshake) = self.entrance.handshake.as_mut() {
-            handshake.until = handshake.until.after(WAIT_MAX);
         }
         let connection = Arc::downgrade(&mailbox);
         tokio::spawn(async move {
             let (checking, mut login) = (guess.await_turn(checks, throttled).await, login);
-            if checking.is_none() {
-                login.exchanged = Some(End::Refuted);
+            match checking {
+                Err(Denial::Wrong) => login.exchanged = Some(End::Refuted),
+                Err(denial) => {
+                    return refuse(
+                        &connection,
+                        login.ticket,
+                        denial.refusal(None, None),
+                        failure_delay,
+                    )
+                    .await;
+                }
+                Ok(_) => {}
             }
             if let Some(mailbox) = connection.upgrade() {
-                check(login, mailbox, checking);
+                check(login, mailbox, checking.ok());
             }
         });
+        true
     }
 
     /// `None` if the login has nothing that could be guessed, or the throttle is off.
     fn guess_of(&self, login: &Login) -> Option<Guess> {
-        let (throttle, credentials) = (&self.registration.context.throttle, &login.credentials);
-        let peer = self.source.filter(|_| !throttle.is_off())?;
+        let (throttle, credentials) = (self.throttle, &login.credentials);
+        let peer = self.peer.filter(|_| !throttle.is_off())?;
         let (user, password, realm) = match &login.exchanged {
             Some(End::ByCertificate) => return None,
             Some(End::Proven(identity)) => {
@@ -161,7 +199,7 @@ impl Connection {
                     .password
                     .as_ref()
                     .filter(|it| !is_token(&user, it))?;
-                (user, password.clone(), self.entrance.desk.realm())
+                (user, password.clone(), self.checker.realm())
             }
         };
         Some(Guess {

@@ -4,15 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use hind_ha::peer::codec::Greeting;
 use hind_logging::catalogue::security;
+use hind_model::security::user::Credentials;
 use hind_model::topology::host_and_port;
 use hind_tls::{Client, Options};
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
+use super::cluster_login::{ClusterLogin, Dialled};
+use super::proof::Opening;
 use crate::socket::{Socket, revocation};
 use hind_system::resolver::Resolver;
 
@@ -40,6 +44,9 @@ struct Connectors {
     /// The addresses whose failed handshake has been logged.
     refused: Mutex<BTreeSet<String>>,
     resolver: Resolver,
+    cluster: OnceLock<ClusterLogin>,
+    /// The parameters of the broker's own connector.
+    reach: OnceLock<Vec<(String, String)>>,
 }
 
 impl Dialer {
@@ -68,6 +75,81 @@ impl Dialer {
     pub fn in_folder(self, folder: &Path) -> Self {
         *self.0.folder.lock() = folder.to_owned();
         self
+    }
+
+    /// Sets the parameters of the broker's own connector, and its cluster credentials if it has any.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn in_cluster(self, reach: Vec<(String, String)>, login: Option<ClusterLogin>) -> Self {
+        self.0.reach.get_or_init(|| reach);
+        if let Some(login) = login {
+            self.0.cluster.get_or_init(|| login);
+        }
+        self
+    }
+
+    /// The parameters of the broker's own connector.
+    pub(crate) fn reach(&self) -> &Parameters {
+        self.0.reach.get().map_or(&[], Vec::as_slice)
+    }
+
+    /// The broker's cluster credentials.
+    #[doc(hidden)]
+    pub fn cluster_login(&self) -> Option<&ClusterLogin> {
+        self.0.cluster.get()
+    }
+
+    /// A broadcast has named this address, which any host can do. It must be noted before the address is dialled.
+    #[doc(hidden)]
+    pub fn note_discovered(&self, address: &str) {
+        if let Some(login) = self.cluster_login() {
+            login.note_discovered(address);
+        }
+    }
+
+    /// As [`connect`](Self::connect), for one of Hind's own protocols, which greets with `member`.
+    ///
+    /// # Errors
+    /// Also if the other broker needs the cluster password itself, and may not get it.
+    #[doc(hidden)]
+    pub async fn connect_as(&self, address: &str, member: &Greeting) -> io::Result<Dialled> {
+        let sent = (&*member.user, &*member.password);
+        self.prove((address, Opening::Own), sent, || self.connect(address))
+            .await
+    }
+
+    /// Makes a Core connection with `connect`, which logs in with `credentials`.
+    ///
+    /// # Errors
+    /// As [`connect_as`](Self::connect_as).
+    #[doc(hidden)]
+    pub async fn connect_core<F: Future<Output = io::Result<Socket>>>(
+        &self,
+        address: &str,
+        credentials: &Credentials,
+        connect: impl Fn() -> F,
+    ) -> io::Result<Dialled> {
+        let [user, password] =
+            [&credentials.user, &credentials.password].map(|it| it.as_deref().unwrap_or_default());
+        self.prove((address, Opening::Core), (user, password), connect)
+            .await
+    }
+
+    async fn prove<F: Future<Output = io::Result<Socket>>>(
+        &self,
+        (address, opening): (&str, Opening),
+        sent: (&str, &str),
+        connect: impl Fn() -> F,
+    ) -> io::Result<Dialled> {
+        let is_sent =
+            |it: &&ClusterLogin| (&*it.secret.member.user, &*it.secret.member.password) == sent;
+        match self.cluster_login().filter(is_sent) {
+            Some(login) => login.connect(address, opening, connect).await,
+            None => Ok(Dialled {
+                socket: connect().await?,
+                is_proved: false,
+            }),
+        }
     }
 
     /// Whether any connector has TLS.

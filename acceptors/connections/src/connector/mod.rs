@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Outgoing sockets.
 
+#[doc(hidden)]
+pub mod cluster_login;
 pub mod dialer;
+#[doc(hidden)]
+pub mod proof;
 #[doc(hidden)]
 pub use hind_system::resolver;

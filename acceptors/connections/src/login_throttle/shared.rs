@@ -62,6 +62,20 @@ impl SharedThrottle {
         self.is_off.store(is_off, Ordering::Relaxed);
     }
 
+    pub(crate) fn set_strict(&self, is_strict: bool) {
+        self.limits.lock().is_strict = is_strict;
+    }
+
+    /// `login-throttling-strict`.
+    pub(crate) fn is_strict(&self) -> bool {
+        self.limits.lock().is_strict
+    }
+
+    /// Whether another log line of this kind is within the limit.
+    pub(crate) fn may_log(&self, kind: &'static str) -> bool {
+        self.quota.admits("", kind, LINES_PER_MINUTE).is_some()
+    }
+
     /// Whether `login-throttling-enabled` is false.
     pub fn is_off(&self) -> bool {
         self.is_off.load(Ordering::Relaxed)
@@ -101,8 +115,7 @@ impl SharedThrottle {
             at: wall_time(),
             client: format!("{client} as user {user:?}"),
         };
-        let is_logged =
-            throttled.is_first && self.quota.admits("", "logins", LINES_PER_MINUTE).is_some();
+        let is_logged = throttled.is_first && self.may_log("logins");
         is_logged.then(|| format!("{client}, now as user {user:?}"))
     }
 
@@ -143,7 +156,10 @@ impl SharedThrottle {
 
     /// Counts a password that the caller has compared, and returns whether it is accepted.
     fn admits(&self, attempt: &Attempt<'_>, is_right: bool) -> bool {
-        if let Err(throttled) = self.check(attempt) {
+        // The caller cannot wait, so only guesses for this very user count against it.
+        let applies =
+            |it: &Throttled| matches!(it.scope, Scope::Password | Scope::User) || self.is_strict();
+        if let Some(throttled) = self.check(attempt).err().filter(applies) {
             self.note(attempt, throttled);
             return false;
         }
@@ -167,6 +183,7 @@ impl SharedThrottle {
             password,
             realm: 0,
             is_of_broker: true,
+            is_of_web: false,
         };
         let is_admitted = self.admits(&attempt, is_right);
         if is_admitted {
@@ -211,6 +228,7 @@ impl PasswordGuard for Guard {
             password,
             realm: 0,
             is_of_broker: false,
+            is_of_web: false,
         };
         throttle.admits(&attempt, is_right)
     }

@@ -14,14 +14,14 @@ use tokio::time::timeout;
 
 use super::AmqpMachine;
 use crate::connection::{Connection, End, SharedContext};
-use crate::socket::Socket;
+use crate::connector::cluster_login::Dialled;
 
 const HUNG_UP: &str = "closed by this broker";
 
 /// Runs the attempt until it ends by itself or `hung_up` completes, and reports its end to the node.
 pub(super) async fn run(
     context: Arc<SharedContext>,
-    dial: Dial,
+    mut dial: Dial,
     (options, amqp): (Options, AmqpMachine),
     mut hung_up: oneshot::Receiver<()>,
 ) {
@@ -33,14 +33,16 @@ pub(super) async fn run(
         connected = connect(&context, &dial) => connected,
     };
     let (now, mut out) = (context.clock.now(), Outbound::default());
-    let opened = connected.and_then(|(socket, has_certificate)| {
+    let opened = connected.and_then(|(dialled, has_certificate)| {
+        dial.credentials = dialled.credentials(std::mem::take(&mut dial.credentials));
         let machine = match &dial.task {
             Task::Site(site) if site.connection.wire == Wire::Amqp => {
                 amqp(&dial, has_certificate, now, &mut out)?
             }
-            _ => outgoing::connection(&dial, &options, now, &mut out),
+            _ if dialled.is_proved => outgoing::connection(&dial, &options, now, &mut out),
+            _ => outgoing::connection_with_login(&dial, &options, now, &mut out),
         };
-        Ok((socket, machine))
+        Ok((dialled.socket, machine))
     });
     let (socket, machine) = match opened {
         Ok(opened) => opened,
@@ -53,22 +55,31 @@ pub(super) async fn run(
 }
 
 /// Connects, and tells whether an AMQP connection has a certificate to log in with.
-async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Socket, bool)> {
+async fn connect(context: &SharedContext, dial: &Dial) -> io::Result<(Dialled, bool)> {
     let (dialer, address, parameters) = (context.peers.dialer(), &dial.address, &dial.parameters);
     let connecting = async {
         let is_cluster = match &dial.task {
             Task::Site(site) if site.connection.wire == Wire::Amqp => {
-                return dialer.connect_site(address, parameters).await;
+                let (socket, has_certificate) = dialer.connect_site(address, parameters).await?;
+                let is_proved = false;
+                return Ok((Dialled { socket, is_proved }, has_certificate));
             }
             Task::Site(_) => false,
             Task::Forward(forward) => forward.cluster.is_some(),
             Task::Membership | Task::ScaleDown(_) => true,
         };
-        let socket = match is_cluster {
-            true => dialer.connect_member(address, parameters).await,
-            false => dialer.connect_with(address, parameters).await,
+        let connect = move || async move {
+            match is_cluster {
+                true => dialer.connect_member(address, parameters).await,
+                false => dialer.connect_with(address, parameters).await,
+            }
         };
-        Ok((socket?, false))
+        Ok((
+            dialer
+                .connect_core(address, &dial.credentials, connect)
+                .await?,
+            false,
+        ))
     };
     let limit = dial.timeouts.call_timeout;
     timeout(limit, connecting).await.unwrap_or_else(|_| {

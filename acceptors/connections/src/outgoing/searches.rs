@@ -128,7 +128,10 @@ impl Found {
 /// Collects broadcasts, and drops a broker that has been silent for `refresh-timeout`.
 async fn listen(group: &DiscoveryGroup, found: &Found) {
     let own_name = found.context.peers.broadcast_name().to_owned();
-    let listening = discovery::listen(group.clone(), own_name, |_, address| found.add(&address));
+    let listening = discovery::listen(group.clone(), own_name, |_, address| {
+        found.context.peers.dialer().note_discovered(&address);
+        found.add(&address);
+    });
     let expiring = async {
         loop {
             sleep(PERIOD_MIN.max(group.refresh_timeout / 4)).await;

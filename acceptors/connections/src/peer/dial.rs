@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects to a peer, and reconnects with a back-off.
 
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -168,7 +169,14 @@ fn jittered(pause: Duration) -> Duration {
 /// Connects and sends the greeting.
 async fn connect(peers: &Peers, address: &str) -> Option<Answer> {
     let greeting = &peers.options.as_ref()?.greeting;
-    let mut socket = peers.dialer.connect(address).await.ok()?;
+    let dialled = match peers.dialer.connect_as(address, greeting).await {
+        // The dialer has logged it.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            return Some(Answer::Missing);
+        }
+        dialled => dialled.ok()?,
+    };
+    let (greeting, mut socket) = (dialled.greeting(greeting), dialled.socket);
     let pending = peers.links.greets(socket.tcp().local_addr().ok()?);
     socket.write_all(&greeting.encode()).await.ok()?;
     socket.flush().await.ok()?;

@@ -190,6 +190,7 @@ impl Peers {
     fn found(self: &Arc<Self>, name: &str, address: &str) {
         /// Bounds the memory and connections that a flood of announcements can cause.
         const FOUND_MAX: usize = 64;
+        self.dialer.note_discovered(address);
         let mut recent_names = self.recent_names.lock();
         if !recent_names.iter().any(|known| known == name) {
             recent_names.truncate(FOUND_MAX - 1);
@@ -257,7 +258,7 @@ impl Peers {
         }
         let (sent, is_right) = (
             (&*greeting.user, &*greeting.password),
-            options.greeting == greeting,
+            socket.is_proved() || options.greeting == greeting,
         );
         let welcome = self
             .throttle

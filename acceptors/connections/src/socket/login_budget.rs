@@ -124,7 +124,11 @@ impl Drop for Account {
 ///
 /// A read that does not fit fails with [`io::ErrorKind::OutOfMemory`].
 #[derive(Debug)]
-pub struct Metered(Stream);
+pub struct Metered(
+    Stream,
+    /// Whether the peer has proved the cluster password.
+    pub(super) bool,
+);
 
 #[derive(Debug)]
 enum Stream {
@@ -145,11 +149,11 @@ macro_rules! with_stream {
 
 impl Metered {
     pub(crate) fn new(tcp: TcpStream, account: Arc<Account>) -> Self {
-        Self(Stream::Tcp(tcp, Some(account)))
+        Self(Stream::Tcp(tcp, Some(account)), false)
     }
 
     pub(super) fn tunnelled(tunnel: Box<Tunnel>) -> Self {
-        Self(Stream::Tunnel(tunnel))
+        Self(Stream::Tunnel(tunnel), false)
     }
 
     pub(super) fn tunnel(&self) -> Option<&Tunnel> {
@@ -190,7 +194,7 @@ impl Metered {
 /// A connection that no budget applies to.
 impl From<TcpStream> for Metered {
     fn from(tcp: TcpStream) -> Self {
-        Self(Stream::Tcp(tcp, None))
+        Self(Stream::Tcp(tcp, None), false)
     }
 }
 

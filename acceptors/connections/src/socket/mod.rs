@@ -140,6 +140,24 @@ impl Socket {
         }
     }
 
+    /// Whether an acceptor has accepted it, and the peer has proved the cluster password on it.
+    #[doc(hidden)]
+    pub fn is_proved(&self) -> bool {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => false,
+            Self::Accepted(socket) => socket.1,
+            Self::AcceptedTls(socket) => socket.get_ref().0.1,
+        }
+    }
+
+    pub(crate) fn set_proved(&mut self) {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => {}
+            Self::Accepted(socket) => socket.1 = true,
+            Self::AcceptedTls(socket) => socket.get_mut().0.1 = true,
+        }
+    }
+
     /// Takes the connection out of the login budget.
     pub(crate) fn exempt(&mut self) {
         match self {

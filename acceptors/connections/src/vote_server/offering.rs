@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_ha::peer::codec::Greeting;
 use hind_ha::quorum::offer::{Purpose, Request, frame_of, greeting};
 use hind_system::entropy;
 use tokio::sync::watch;
@@ -35,7 +36,8 @@ struct Offering {
     server: Arc<VoteServer>,
     own: Arc<OwnAddress>,
     dialer: Dialer,
-    greeting: Bytes,
+    member: Greeting,
+    purpose: Purpose,
     /// The brokers that the active peer named last.
     learnt: watch::Sender<Vec<String>>,
 }
@@ -52,7 +54,8 @@ impl VoteServer {
             run: entropy::seed().unwrap_or_default(),
         };
         let offering = Arc::new(Offering {
-            greeting: greeting(member, &purpose),
+            member: member.clone(),
+            purpose,
             server: self,
             own,
             dialer,
@@ -107,16 +110,23 @@ impl Offering {
     async fn is_declined(&self, address: &str) -> bool {
         // The lookup is not part of the time limit. The resolver logs a failure, and the connection then fails too.
         let _ = self.dialer.resolver().resolve(address).await;
-        let mut frames = match timeout(SILENCE_MAX, self.dialer.connect(address)).await {
-            Ok(Ok(socket)) => Frames::new(socket),
-            // The errors of a TLS handshake.
-            Ok(Err(error)) => {
-                use io::ErrorKind::{ConnectionReset, InvalidData, UnexpectedEof};
-                return matches!(error.kind(), InvalidData | UnexpectedEof | ConnectionReset);
-            }
-            Err(_) => return false,
-        };
-        let (mut output, mut is_declined) = (self.greeting.clone(), true);
+        let dialled =
+            match timeout(SILENCE_MAX, self.dialer.connect_as(address, &self.member)).await {
+                Ok(Ok(dialled)) => dialled,
+                // The errors of a TLS handshake, and of a withheld password.
+                Ok(Err(error)) => {
+                    use io::ErrorKind::{
+                        ConnectionReset, InvalidData, PermissionDenied, UnexpectedEof,
+                    };
+                    return matches!(
+                        error.kind(),
+                        InvalidData | UnexpectedEof | ConnectionReset | PermissionDenied
+                    );
+                }
+                Err(_) => return false,
+            };
+        let mut output = greeting(&dialled.greeting(&self.member), &self.purpose);
+        let (mut frames, mut is_declined) = (Frames::new(dialled.socket), true);
         while let Ok(Some(fields)) = timeout(SILENCE_MAX, frames.exchange(&output)).await
             && let Some(request) = Request::decode(&fields)
         {

@@ -506,8 +506,8 @@ mod tests {
             journal-max-io network-check-period network-check-timeout network-check-list network-check-ping-command \
             network-check-ping6-command connectors disk-scan-period max-disk-usage critical-analyzer \
             critical-analyzer-timeout critical-analyzer-check-period critical-analyzer-policy \
-            global-max-size global-max-messages acceptors cluster-user cluster-password broadcast-groups \
-            discovery-groups cluster-connections ha-policy security-settings address-settings addresses";
+            global-max-size global-max-messages acceptors cluster-user cluster-password cluster-password-sent-to \
+            broadcast-groups discovery-groups cluster-connections ha-policy security-settings address-settings addresses";
         assert_eq!(names, expected.split_whitespace().collect::<Vec<_>>());
     }
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Element for element, `create` writes the broker.xml that `artemis create` of 2.44.0 wrote with the same flags.
-//! The only addition is a pair's `whilePassive=closed`, which asks for Artemis's behaviour.
+//! The only additions are a pair's `whilePassive=closed`, which asks for Artemis's behaviour, and `cluster-password-sent-to`.
 
 use super::broker_xml::broker_xml;
 use super::plan::Plan;
@@ -85,7 +85,15 @@ fn compare(flags: &str, expected: &str) {
     let arguments = arguments(&format!("{flags} --no-autotune"));
     let plan = Plan::new(&arguments, "/i".into()).expect("valid");
     let written = broker_xml(&plan).replace(";whilePassive=closed", "");
-    let (ours, theirs) = (elements(&written), elements(expected));
+    let (mut ours, theirs) = (elements(&written), elements(expected));
+    let sent_to = ours.extract_if(.., |it| {
+        it.ends_with(" cluster-password-sent-to: configured")
+    });
+    assert_eq!(
+        sent_to.count(),
+        expected.matches("<discovery-groups>").count(),
+        "{flags}"
+    );
     for (ours, theirs) in ours.iter().zip(&theirs) {
         assert_eq!(ours, theirs, "{flags}");
     }

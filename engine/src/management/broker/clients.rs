@@ -154,10 +154,12 @@ impl Call<'_, '_> {
 
     /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
     fn close_connections(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
+        const CLOSED: &str = "AMQ229108: an operator has closed this connection through management";
         let rows = connection_rows(self.router.cx, ALL).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
         let cx = &mut *self.router.cx;
         for client in &clients {
+            cx.send_event(*client, Event::Dismissed(CLOSED), self.turn);
             cx.send_event(*client, Event::Stopping, self.turn);
         }
         Ok((!clients.is_empty()).into())

@@ -49,10 +49,6 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         router
             .cluster
             .begin_list(router.cx, router.pages, queue, call.turn);
-        // With security disabled, a cluster bridge may not have logged in as the cluster user.
-        if let Some(client) = router.cx.clients.get_mut(call.from) {
-            client.is_cluster_link |= name.starts_with("notif.");
-        }
         Ok(Json::Null)
     }),
     // Page counters are always exact.

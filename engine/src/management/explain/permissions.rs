@@ -6,15 +6,17 @@
 use std::sync::Arc;
 
 use hind_model::address::name::{QUALIFIER, split_fqqn};
-use hind_model::security::permissions::Permission;
+use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::security::user::Identity;
+use hind_model::settings::matches::Principal;
 
 use super::report::Report;
 use super::wording::{duration, excerpt};
 use super::{EXAMINED_MAX, Scene, Subject};
 use crate::context::Context;
+use crate::context::denials::Denial;
 use crate::incident::RECENT;
-use crate::session::{Session, permissions_on};
+use crate::session::{Session, rule_on};
 use crate::settings::ClusteredSettings;
 
 const CAUSE: &str = "permission-denied";
@@ -32,7 +34,7 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
     };
     let denied = recent(cx, concerns, user, of.wall, report);
     let fqqn = format!("{}{QUALIFIER}{}", *queue.address_name(), queue.name()).into();
-    let identity = user.and_then(|user| identity_of(cx, user));
+    let asker = Asker::named(cx, user);
     for (permission, name, is_unused) in [
         (
             Permission::Send,
@@ -41,16 +43,18 @@ pub(super) fn check(of: Subject<'_>, user: Option<&str>, report: &mut Report) {
         ),
         (Permission::Consume, &fqqn, queue.consumers().is_empty()),
     ] {
-        let (verb, roles) = (permission.xml(), roles(&cx.settings, permission, name));
-        match (user, identity) {
+        let (verb, roles) = (permission.xml(), asker.roles_with(permission, name));
+        match (user, asker.may(permission, name)) {
             _ if denied.contains(&permission) => {}
-            (Some(user), Some(identity)) if !allows(&cx.settings, identity, permission, name) => {
+            (Some(user), Some(false)) => {
                 let text = format!("The user {} lacks the permission {verb} on {name}.", excerpt(user));
-                report.add(CAUSE, text, grant(&cx.settings, permission, name));
+                report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
             }
+            // Without a user, a match with a placeholder may grant it.
+            (None, _) if cx.settings.security.has_personal() => {}
             (_, None) if roles.is_empty() && (is_unused || user.is_some()) => {
                 let text = format!("No role has the permission {verb} on {name}.");
-                report.add(CAUSE, text, grant(&cx.settings, permission, name));
+                report.add(CAUSE, text + &asker.rule(name), asker.advice(permission, name));
             }
             (Some(user), None) => report.notes.push(format!(
                 "The roles of {} are unknown, because that user is not connected. To {verb}, one of these is needed: {roles}.",
@@ -88,7 +92,7 @@ fn recent(
         age(it.at) < RECENT
             && concerns(&it.name)
             && user.is_none_or(|user| *user == *it.identity.user)
-            && !allows(&cx.settings, &it.identity, it.permission, &it.name)
+            && Asker::of_denial(cx, it).may(it.permission, &it.name) == Some(false)
     });
     let mut permissions = Vec::new();
     for denial in denials.take(SHOWN) {
@@ -102,54 +106,96 @@ fn recent(
             duration(age(denial.at)),
         );
         let text = format!("{who} was denied the permission {verb} on {name} {ago} ago.");
-        report.add(CAUSE, text, grant(&cx.settings, denial.permission, name));
+        let asker = Asker::of_denial(cx, denial);
+        report.add(
+            CAUSE,
+            text + &asker.rule(name),
+            asker.advice(denial.permission, name),
+        );
         permissions.push(denial.permission);
     }
     permissions
 }
 
-pub(in crate::management) fn identity_of<'a>(cx: &'a Context, user: &str) -> Option<&'a Identity> {
-    let sessions = cx
-        .clients
-        .values()
-        .take(EXAMINED_MAX)
-        .flat_map(|it| it.sessions.values());
-    let connected = sessions.take(EXAMINED_MAX).map(|it| &it.identity);
-    let mut known = connected.chain(cx.denials.iter().map(|it| &it.identity));
-    known.find(|it| *it.user == *user)
+/// The client whose permissions are explained, as far as it is known.
+pub(in crate::management) struct Asker<'a> {
+    settings: &'a ClusteredSettings,
+    user: &'a str,
+    /// `None`: it is neither connected nor has it been denied anything lately.
+    identity: Option<&'a Identity>,
+    client_id: Option<&'a Arc<str>>,
 }
 
-pub(in crate::management) fn allows(
-    settings: &ClusteredSettings,
-    identity: &Identity,
-    permission: Permission,
-    name: &Arc<str>,
-) -> bool {
-    let mut session = Session::new(identity.clone(), None);
-    session.authorize(settings, permission, name).is_ok()
-}
+impl<'a> Asker<'a> {
+    pub fn named(cx: &'a Context, user: Option<&'a str>) -> Self {
+        let sessions = cx
+            .clients
+            .values()
+            .take(EXAMINED_MAX)
+            .flat_map(|it| it.sessions.values());
+        let connected = sessions
+            .take(EXAMINED_MAX)
+            .map(|it| (&it.identity, &it.client_id));
+        let mut known = connected.chain(cx.denials.iter().map(|it| (&it.identity, &it.client_id)));
+        let found = user.and_then(|user| known.find(|(it, _)| *it.user == *user));
+        Self {
+            settings: &cx.settings,
+            user: user.unwrap_or_default(),
+            identity: found.map(|it| it.0),
+            client_id: found.and_then(|it| it.1.as_ref()),
+        }
+    }
 
-/// The roles that have a permission, separated by commas.
-pub(in crate::management) fn roles(
-    settings: &ClusteredSettings,
-    permission: Permission,
-    name: &str,
-) -> String {
-    let roles = permissions_on(settings, name).map(|it| it.roles(permission));
-    let roles = Vec::from_iter(roles.into_iter().flatten().map(String::as_str));
-    excerpt(&roles.join(", "))
-}
+    fn of_denial(cx: &'a Context, denial: &'a Denial) -> Self {
+        Self {
+            settings: &cx.settings,
+            user: &denial.identity.user,
+            identity: Some(&denial.identity),
+            client_id: denial.client_id.as_ref(),
+        }
+    }
 
-fn grant(settings: &ClusteredSettings, permission: Permission, name: &str) -> String {
-    let setting = format!(
-        "grant {} to a role of the user in the security-setting of broker.xml that matches {}",
-        permission.xml(),
-        split_fqqn(name).0
-    );
-    match roles(settings, permission, name).as_str() {
-        "" => format!("To allow it, {setting}."),
-        roles => {
-            format!("Give the user one of the roles {roles} with `hind user reset`, or {setting}.")
+    /// Whether it has the permission; `None` if its roles are unknown.
+    pub fn may(&self, permission: Permission, name: &Arc<str>) -> Option<bool> {
+        let mut session = Session::new(self.identity?.clone(), self.client_id.cloned());
+        Some(session.authorize(self.settings, permission, name).is_ok())
+    }
+
+    fn setting<'n>(&'n self, name: &'n str) -> Option<(&'n str, &'n Permissions)> {
+        let (user, client_id) = (self.user, self.client_id.map_or("", |it| it));
+        rule_on(self.settings, name, Principal { user, client_id })
+    }
+
+    /// The roles that would give it a permission, separated by commas.
+    pub fn roles_with(&self, permission: Permission, name: &str) -> String {
+        let roles = self.setting(name).map(|(_, it)| it.roles(permission));
+        let roles = Vec::from_iter(roles.into_iter().flatten().map(String::as_str));
+        excerpt(&roles.join(", "))
+    }
+
+    /// A further sentence that names the security setting, where that depends on the client.
+    pub fn rule(&self, name: &str) -> String {
+        match self.setting(name) {
+            _ if !self.settings.security.has_personal() => String::new(),
+            Some((pattern, _)) => format!(
+                " The security-setting with the match {} applies.",
+                excerpt(pattern)
+            ),
+            None => " No security-setting matches for this client.".to_owned(),
+        }
+    }
+
+    fn advice(&self, permission: Permission, name: &str) -> String {
+        let setting = format!(
+            "grant {} to a role of the user in the security-setting of broker.xml that matches {}",
+            permission.xml(),
+            split_fqqn(name).0
+        );
+        match self.roles_with(permission, name).as_str() {
+            "" => format!("To allow it, {setting}."),
+            roles => format!(
+                "Give the user one of the roles {roles} with `hind user reset`, or {setting}."
+            ),
         }
     }
 }

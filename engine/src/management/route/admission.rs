@@ -12,7 +12,7 @@ use super::probe::Probe;
 use super::sketch::Target;
 use super::{End, Trace};
 use crate::address::full_policy::Admission;
-use crate::management::explain::permissions::{allows, identity_of, roles};
+use crate::management::explain::permissions::Asker;
 use crate::management::explain::wording::excerpt;
 use crate::routed::is_duplicate;
 use crate::routing::bindings::check_new_binding;
@@ -74,12 +74,18 @@ impl<'a> Trace<'a> {
         if !cx.settings.security_enabled {
             return Ok(());
         }
-        let roles = roles(&cx.settings, permission, name);
         let user = probe.user.as_deref();
-        let identity = user.and_then(|it| identity_of(cx, it));
-        let passes = identity.map(|it| allows(&cx.settings, it, permission, name));
-        let passes = passes.or(roles.is_empty().then_some(false));
+        let asker = Asker::named(cx, user);
+        let roles = asker.roles_with(permission, name);
+        // Without a user, a match with a placeholder may grant it.
+        let is_certain = user.is_some() || !cx.settings.security.has_personal();
+        let passes = asker
+            .may(permission, name)
+            .or((roles.is_empty() && is_certain).then_some(false));
         let who = match (user.map(excerpt), passes) {
+            _ if !is_certain => {
+                "The security settings depend on the user; name one with --for-user.".to_owned()
+            }
             _ if roles.is_empty() => format!("No role has it on {name}."),
             (Some(user), Some(true)) => format!("The user {user} has it on {name}."),
             (Some(user), Some(false)) => {
@@ -92,7 +98,12 @@ impl<'a> Trace<'a> {
                 format!("The producer needs it on {name}, by one of these roles: {roles}.")
             }
         };
-        self.step("permission", verb, passes, who);
+        let rule = if is_certain {
+            asker.rule(name)
+        } else {
+            String::new()
+        };
+        self.step("permission", verb, passes, who + &rule);
         if passes == Some(false) {
             Err(End::Refused)
         } else {

@@ -60,7 +60,9 @@ fn a_consumer_that_acknowledges_less_than_the_threshold_is_notified_of() {
 #[test]
 fn kill_will_kill_the_consumers_connection() {
     let mut broker = after_a_while(SlowConsumerPolicy::Kill, 20);
-    assert_eq!(broker.told(2), ["Stopping"]);
+    let why =
+        r#"Dismissed("the broker has closed this connection, because a consumer is too slow")"#;
+    assert_eq!(broker.told(2), [why, "Stopping"]);
     assert_eq!(broker.told(1), Vec::<String>::new());
 }
 

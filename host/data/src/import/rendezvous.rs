@@ -13,6 +13,9 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_connections::acceptor::binding;
 use hind_connections::connector::dialer::Dialer;
+use hind_connections::connector::proof::Opening;
+use hind_connections::login_throttle::SharedThrottle;
+use hind_connections::member_proof;
 use hind_connections::peer::discovery;
 use hind_connections::socket::{self, Socket};
 use hind_ha::identity::NodeId;
@@ -163,6 +166,7 @@ struct Meeting {
     own: Member,
     greeting: Greeting,
     dialer: Dialer,
+    throttle: SharedThrottle,
     outcomes: mpsc::UnboundedSender<io::Result<Decision>>,
 }
 
@@ -193,8 +197,22 @@ impl Meeting {
     }
 
     async fn respond(&self, mut socket: Socket) -> Option<io::Result<Decision>> {
-        let greeting = hind_connections::peer::greeting(&mut socket, &mut BytesMut::new()).await?;
-        if greeting != self.greeting {
+        let mut read = BytesMut::new();
+        let has_proof = loop {
+            match Opening::take(&mut read) {
+                Some(has_proof) => break has_proof,
+                None => socket.read_buf(&mut read).await.ok().filter(|it| *it > 0)?,
+            };
+        };
+        if has_proof {
+            let login = self.dialer.cluster_login()?;
+            member_proof::verify(&mut socket, &login.secret, &self.throttle, |it| {
+                login.is_own(it)
+            })
+            .await?;
+        }
+        let greeting = hind_connections::peer::greeting(&mut socket, &mut read).await?;
+        if !has_proof && greeting != self.greeting {
             send(&mut socket, &answer(false)).await?;
             return None;
         }
@@ -212,8 +230,9 @@ impl Meeting {
     }
 
     async fn dial(&self, address: &str) -> Option<io::Result<Decision>> {
-        let mut socket = self.dialer.connect(address).await.ok()?;
-        send(&mut socket, &self.greeting.encode()).await?;
+        let dialled = self.dialer.connect_as(address, &self.greeting).await.ok()?;
+        let (greeting, mut socket) = (dialled.greeting(&self.greeting), dialled.socket);
+        send(&mut socket, &greeting.encode()).await?;
         let mut answer = [0; ANSWER];
         socket.read_exact(&mut answer).await.ok()?;
         if answer == *MAGIC {
@@ -268,6 +287,7 @@ pub(super) async fn ask_peer(
         },
         greeting: peers.map(|it| it.greeting.clone()).unwrap_or_default(),
         dialer: options.dialer.clone(),
+        throttle: SharedThrottle::default(),
         outcomes,
     });
     let mut tasks = JoinSet::new();
@@ -296,6 +316,7 @@ pub(super) async fn ask_peer(
         tokio::select! {
             Some(outcome) = outcome.recv() => return outcome,
             Some(address) = discovered.recv() => {
+                meeting.dialer.note_discovered(&address);
                 if addresses.len() < CONNECTIONS_MAX && addresses.insert(address.clone()) {
                     tasks.spawn(Arc::clone(&meeting).keep_dialling(address));
                 }

@@ -36,4 +36,18 @@ subject! {
         meaning: "Two active brokers have one node id, usually because a data directory or a machine image was copied. \
             Subscribers on one of them miss messages.",
         action: "Consume or `transfer` the messages of the copy, stop it, and start it with an empty data directory.";
+    PASSWORD_SENT_TO_DISCOVERED = HIND5108, Warn,
+        meaning: "The cluster password was sent to an address that only a UDP broadcast names. Artemis and Hind before 0.4.0 \
+            need that, but any host on the network can broadcast.",
+        action: "Once all brokers run Hind 0.4.0 or later, set \
+            [`cluster-password-sent-to`](../guides/security.md#the-cluster-password) to `configured`.";
+    PASSWORD_WITHHELD = HIND5109, Warn,
+        meaning: "Another broker has not proved the cluster password, and `cluster-password-sent-to` does not allow sending \
+            it. This broker does not connect to it, and retries.",
+        action: "Set the same credentials on both. For Artemis or Hind before 0.4.0, add a `<connector>` with its address, \
+            or [allow more](../guides/security.md#the-cluster-password).";
+    PROOF_FOR_OTHER_ADDRESS = HIND5110, Warn,
+        meaning: "A broker of the cluster has dialled a discovered address that this broker does not announce, and the \
+            connection was passed on to this broker. It was refused.",
+        action: "Find the host that broadcasts that address.";
 }

@@ -11,6 +11,7 @@ use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
 use hind_model::outgoing::{Order, OutgoingId};
 use hind_model::protocol;
+use hind_model::security::rights::PeerRole;
 use hind_model::site::{Link as SiteLink, LinkId, SiteCommand, SiteOrder, SiteTask};
 use hind_model::time::Instant;
 
@@ -54,7 +55,7 @@ impl Session {
     }
 
     /// Tells the engine what the session is for.
-    pub fn mark(&self, key: &str, value: &Arc<str>, out: &mut protocol::Outbound) {
+    pub fn mark(&self, role: PeerRole, key: &str, value: &Arc<str>, out: &mut protocol::Outbound) {
         let metadata = Metadata {
             key: key.into(),
             value: Arc::clone(value),
@@ -62,6 +63,7 @@ impl Session {
             ticket: None,
         };
         let metadata = SessionCommand::Metadata(Box::new(metadata));
+        out.commands.push(Command::Peer(self.id, role));
         out.commands.push(Command::Session(self.id, metadata));
     }
 

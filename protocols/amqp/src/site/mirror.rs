@@ -85,7 +85,10 @@ pub(crate) fn write(
         let queues = (!event.queues.is_empty()).then(|| (QUEUES, Value::List(queues.items())));
         let entries = [Some((ID, id)), origin, Some((DESTINATION, address)), queues];
         write_map(DELIVERY_ANNOTATIONS, &entries, annotations);
-        return Some(Arc::new(MirrorEvent::unwrap(entry)));
+        let mut message = MirrorEvent::unwrap(entry);
+        // An Artemis target would take the producer's message for a command.
+        super::stamp::remove_annotations(&mut message, &[EVENT, ADDRESS, QUEUE, REASON]);
+        return Some(Arc::new(message));
     };
     let entries = [
         Some((EVENT, Value::Symbol(name))),

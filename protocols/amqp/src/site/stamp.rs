@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_model::message::properties::CONNECTION_CLIENT_ID;
-use hind_model::message::{self, Message, Original};
+use hind_model::message::properties::{ANNOTATION, CONNECTION_CLIENT_ID};
+use hind_model::message::{self, Message, Original, PropertiesBuilder};
 use hind_model::value::amqp::descriptor::{APPLICATION_PROPERTIES, MESSAGE_ANNOTATIONS};
 
 use crate::codec::Value;
@@ -55,6 +55,41 @@ pub(super) fn count_hop(message: &mut Message) {
     *original =
         rebuilt(original, &annotations, original.head()).with_properties_in_place(is_in_place);
     set(message, HOPS_COPY, message::Value::Int(hops));
+}
+
+/// Removes annotations that a client has set, whether by AMQP or as properties of another protocol.
+pub(super) fn remove_annotations(message: &mut Message, names: &[&str]) {
+    let is_copy = |name: &[u8]| {
+        let own = name.strip_prefix(ANNOTATION.as_bytes());
+        own.is_some_and(|own| names.iter().any(|it| it.as_bytes() == own))
+    };
+    if message.properties.has_name(is_copy) {
+        let mut properties = PropertiesBuilder::default();
+        properties.extend(&message.properties, |name| !is_copy(name));
+        message.properties = properties.finish();
+    }
+    let is_in = |annotations: &[u8], name: &str| {
+        annotations
+            .windows(name.len())
+            .any(|it| it == name.as_bytes())
+    };
+    if let Some(original) = &mut message.original
+        && names.iter().any(|name| is_in(original.annotations(), name))
+    {
+        let (mut annotations, removed) = (
+            BytesMut::new(),
+            Vec::from_iter(names.iter().map(|it| (*it, None))),
+        );
+        write_map(
+            MESSAGE_ANNOTATIONS,
+            original.annotations(),
+            &removed,
+            &mut annotations,
+        );
+        let is_in_place = original.has_properties_in_place();
+        *original =
+            rebuilt(original, &annotations, original.head()).with_properties_in_place(is_in_place);
+    }
 }
 
 /// Makes `site` the publisher that no-local filters see, so that the message is not sent back there. A message without a

@@ -32,6 +32,9 @@ pub enum Incoming {
     ConsumerClosed,
     /// The broker is about to close the connection.
     Disconnect(Box<Departure>),
+    /// The broker has answered the login that precedes the subscription to the topology.
+    #[doc(hidden)]
+    Connected(Result<(), Exception>),
 }
 
 /// Why the broker closes the connection, from any of the three forms of DISCONNECT.

@@ -15,6 +15,7 @@ use hind_model::protocol::Segments;
 use hind_model::security::user::Credentials;
 use hind_model::time::Instant;
 
+use crate::codec::connect::{self, Plain};
 use crate::codec::packet::cluster::ClusterConnect;
 use crate::codec::packet::topology::{ClusterTopology, SubscribeTopology};
 use crate::codec::{Dialect, Form, Frame, Malformed, Packet, Version, channel};
@@ -65,6 +66,10 @@ pub struct Client {
     /// The initial topology is incomplete.
     awaits_topology: bool,
     awaits_cluster_login: bool,
+    /// What is sent once the broker has answered the CONNECT; `None`: no answer is awaited.
+    after_connect: Option<Vec<(Packet, i64)>>,
+    /// The broker is Artemis from 2.57 on, which by default closes the connection at a frame above 128 KiB.
+    limits_frames: bool,
     /// In the order of their channels, which is that of their creation.
     sessions: Vec<Session>,
     /// The consumer of the last [`Incoming::ConsumerClosed`], if the broker has named one.
@@ -84,6 +89,19 @@ impl Client {
         now: Instant,
         out: &mut Segments,
     ) -> Self {
+        Self::connect_as(role, None, timeouts, frame_bytes_max, now, out)
+    }
+
+    /// As [`Client::connect`]. With `login` it first sends a CONNECT, because a secured broker tells the topology only to a
+    /// client that has logged in. The owner answers [`Incoming::Connected`] with [`Client::subscribe`].
+    pub(crate) fn connect_as(
+        role: Role,
+        login: Option<&Credentials>,
+        timeouts: Timeouts,
+        frame_bytes_max: usize,
+        now: Instant,
+        out: &mut Segments,
+    ) -> Self {
         let mut client = Self {
             version: Version::NEWEST,
             frame_bytes_max,
@@ -92,6 +110,8 @@ impl Client {
             probe: Probe::Idle,
             awaits_topology: true,
             awaits_cluster_login: false,
+            after_connect: None,
+            limits_frames: false,
             sessions: Vec::new(),
             closed_consumer: None,
             unread: 0,
@@ -105,9 +125,37 @@ impl Client {
             cluster_connection: role == Role::Member,
             client_version: Form(Some(client.version.number())),
         });
-        client.write(&subscribe, channel::CONTROL, out);
+        if let Some(credentials) = login {
+            let Credentials { user, password } = credentials.clone();
+            connect::write(&Plain { user, password }, out.head());
+            client.after_connect = Some(Vec::new());
+        }
+        client.write_after_connect(subscribe, channel::CONTROL, out);
         client.liveness.call(now);
         client
+    }
+
+    /// Sends what has waited for [`Incoming::Connected`].
+    pub(crate) fn subscribe(&mut self, out: &mut Segments) {
+        for (packet, channel) in self.after_connect.take().unwrap_or_default() {
+            self.write(&packet, channel, out);
+        }
+    }
+
+    fn write_after_connect(&mut self, packet: Packet, channel: i64, out: &mut Segments) {
+        match &mut self.after_connect {
+            Some(waiting) => waiting.push((packet, channel)),
+            None => drop(self.write(&packet, channel, out)),
+        }
+    }
+
+    /// The size from which a message must be sent in parts, in bytes: `configured`, unless the broker takes no such frame.
+    pub(crate) fn large_message_size_min(&self, configured: u64) -> u64 {
+        const WHOLE_MAX: u64 = 127 * 1024;
+        match self.limits_frames {
+            true => configured.min(WHOLE_MAX),
+            false => configured,
+        }
     }
 
     /// Whether the initial topology is complete.
@@ -127,7 +175,7 @@ impl Client {
             user: credentials.user.clone().unwrap_or_default(),
             password: credentials.password.clone().unwrap_or_default(),
         });
-        self.send_to_cluster(&connect, out);
+        self.write_after_connect(connect, channel::CLUSTER, out);
         if !std::mem::replace(&mut self.awaits_cluster_login, true) {
             self.liveness.call(now);
         }
@@ -209,6 +257,15 @@ impl Client {
     fn dispatch(&mut self, packet: Packet, frame: &Frame, now: Instant) -> Option<Incoming> {
         match frame.channel {
             channel::CONTROL => self.handle_control_channel(packet, now),
+            channel::SESSION if self.after_connect.is_some() => match packet {
+                // A passive broker declines, and names the active one at the subscription.
+                Packet::CheckForFailoverReply(_) => {
+                    self.limits_frames = connect::is_response(frame);
+                    Some(Incoming::Connected(Ok(())))
+                }
+                Packet::Exception(exception) => Some(Incoming::Connected(Err(exception))),
+                _ => None,
+            },
             channel::SESSION if self.probe.takes(&packet) => None,
             channel::SESSION => self.handle_creation(packet, now),
             channel::CLUSTER => self.handle_cluster_channel(packet, now),
@@ -218,6 +275,8 @@ impl Client {
 
     fn handle_control_channel(&mut self, packet: Packet, now: Instant) -> Option<Incoming> {
         match packet {
+            // A passive broker that declines a CONNECT sends its node unasked.
+            Packet::ClusterTopology(_) if self.after_connect.is_some() => None,
             Packet::ClusterTopology(update) => {
                 self.note_topology(&update, now);
                 Some(Incoming::Topology(update))

@@ -13,6 +13,7 @@
 
 pub mod announcement;
 mod body;
+pub(crate) mod connect;
 mod dialect;
 mod field;
 mod frame;

@@ -13,7 +13,7 @@ use hind_model::random::Random;
 use hind_model::time::{Instant, Now};
 
 use crate::client::{Client, Incoming};
-use crate::codec::packet::connection::Exception;
+use crate::codec::packet::connection::{Exception, code};
 
 /// The result of a step of a [`Job`]: an error ends the connection.
 pub(super) type Step = Result<(), Close>;
@@ -124,6 +124,16 @@ pub(super) fn failed(reason: impl fmt::Display) -> Close {
     Close::Refused(reason.to_string())
 }
 
+/// Ends a connection whose login or session the other broker has refused.
+pub(super) fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Close {
+    let text = refusal_text(exception);
+    let codes = [code::SECURITY_EXCEPTION, code::CLUSTER_SECURITY_EXCEPTION];
+    if codes.contains(&exception.code) {
+        cx.report(Report::LoginRefused(text.clone()));
+    }
+    failed(format!("the target refused the session: {text}"))
+}
+
 /// The other broker's reason for a refusal, cut to a length that suits the log.
 pub(super) fn refusal_text(exception: &Exception) -> String {
     const CHARACTERS_MAX: usize = 1_000;
@@ -153,7 +163,11 @@ impl<J: Job> Connection for Link<J> {
             while !job.must_wait()
                 && let Some(incoming) = cx.client.next(now.monotonic, input).map_err(failed)?
             {
-                job.incoming(incoming, cx)?;
+                match incoming {
+                    Incoming::Connected(Ok(())) => cx.client.subscribe(&mut cx.out.bytes),
+                    Incoming::Connected(Err(refusal)) => return Err(session_refused(&refusal, cx)),
+                    incoming => job.incoming(incoming, cx)?,
+                }
             }
             Ok(())
         });

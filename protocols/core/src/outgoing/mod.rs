@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use hind_model::outgoing::{Dial, Forward, Task};
 use hind_model::protocol::{Connection, Embedding, Outbound};
+use hind_model::security::user::Credentials;
 use hind_model::site::Wire;
 use hind_model::time::Now;
 
@@ -55,6 +56,28 @@ pub fn connection(
     now: Now,
     out: &mut Outbound,
 ) -> Box<dyn Connection> {
+    open(dial, None, options, now, out)
+}
+
+/// As [`connection`], for a broker that may tell its topology only after a login: Artemis from 2.57 on, and Hind unless this
+/// broker has proved the cluster password.
+#[doc(hidden)]
+pub fn connection_with_login(
+    dial: &Dial,
+    options: &Options,
+    now: Now,
+    out: &mut Outbound,
+) -> Box<dyn Connection> {
+    open(dial, Some(&dial.credentials), options, now, out)
+}
+
+fn open(
+    dial: &Dial,
+    login: Option<&Credentials>,
+    options: &Options,
+    now: Now,
+    out: &mut Outbound,
+) -> Box<dyn Connection> {
     let role = match &dial.task {
         Task::Forward(forward) if forward.cluster.is_none() => Role::Broker,
         Task::Site(_) => Role::Broker,
@@ -65,8 +88,9 @@ pub fn connection(
         Task::Site(_) => crate::Options::default().frame_bytes_max,
         _ => options.frame_bytes_max,
     };
-    let client = Client::connect(
+    let client = Client::connect_as(
         role,
+        login,
         dial.timeouts,
         frame_bytes_max,
         now.monotonic,

@@ -83,8 +83,9 @@ impl ReadinessProbe {
         // A passive Hind would relay any other role to its active peer, and so seem ready.
         let role = Role::Member;
         Self {
-            client: Client::connect(
+            client: Client::connect_as(
                 role,
+                Some(&options.credentials),
                 TIMEOUTS,
                 FRAME_BYTES_MAX,
                 now.monotonic,
@@ -161,6 +162,7 @@ impl ReadinessProbe {
         out: &mut Outbound,
     ) -> Result<Option<Readiness>, Close> {
         match (incoming, &mut self.management) {
+            (Incoming::Connected(Ok(())), _) => self.client.subscribe(&mut out.bytes),
             (Incoming::Topology(_), None) if self.client.has_topology() => self.log_in(now, out),
             (Incoming::Session(_, Ok(())), Some(management)) => {
                 management.open(&mut context(&mut self.client, now, out));
@@ -172,7 +174,8 @@ impl ReadinessProbe {
                 return self.answered(&purpose, &value, now);
             }
             (
-                Incoming::Session(_, Err(refusal))
+                Incoming::Connected(Err(refusal))
+                | Incoming::Session(_, Err(refusal))
                 | Incoming::Reply(_, Err(refusal))
                 | Incoming::Outcome(.., Err(refusal)),
                 _,

@@ -20,6 +20,7 @@ use hind_model::id::{ConnectionId, ConsumerId};
 use hind_model::message::properties::{ROUTE_TO, Value};
 use hind_model::message::{Message, Properties};
 use hind_model::outgoing::{ClusterLink, Dial, Forward, Order, Report, Request, Task};
+use hind_model::security::rights::PeerRole;
 use hind_model::security::user::Identity;
 use hind_model::topology::Member;
 
@@ -208,6 +209,7 @@ impl Broker {
     pub(crate) fn follow_bindings(&mut self, connection: u64, filter: &str) {
         self.input(Input::Connected(ConnectionId(connection)));
         self.open_member_session(connection);
+        self.ask(connection, Command::Peer(SESSION, PeerRole::Cluster));
         let name = format!("notif.{connection}");
         let queue = CreateQueue {
             filter: filter.to_owned(),

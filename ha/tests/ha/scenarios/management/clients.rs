@@ -13,6 +13,11 @@ use serde_json::Value;
 use super::Ask::Operation;
 use crate::scenarios::broker::*;
 
+const CLOSED: [&str; 2] = [
+    r#"Dismissed("AMQ229108: an operator has closed this connection through management")"#,
+    "Stopping",
+];
+
 fn with_bob() -> Broker {
     let mut broker = Broker::managed(Settings::default());
     broker.connect(2, "bob");
@@ -104,7 +109,7 @@ fn an_operator_closes_a_consumer_and_a_connection() {
     );
     let request = super::request("broker", &Operation("closeConnectionWithID", r#"["2"]"#));
     broker.send(1, request, None);
-    assert_eq!(broker.told(2), ["Stopping"]);
+    assert_eq!(broker.told(2), CLOSED);
 }
 
 #[test]
@@ -154,7 +159,7 @@ fn closing_one_of_several_openwire_sessions_closes_the_connection() {
     broker.ask(2, Command::Session(SessionId(2), open));
     let close = Operation("closeSessionWithID", r#"["2","2-2"]"#);
     broker.send(1, super::request("broker", &close), None);
-    assert_eq!(broker.told(2), ["Stopping"]);
+    assert_eq!(broker.told(2), CLOSED);
 }
 
 #[test]

@@ -10,6 +10,7 @@ use hind_model::event::Delivery;
 use hind_model::id::{DeliveryId, MessageId};
 use hind_model::message::Message;
 use hind_model::outgoing::Report;
+use hind_model::security::rights::PeerRole;
 use hind_model::site::{FEDERATION_NAME, PolicyKind, SiteCommand};
 
 use super::opening::What;
@@ -82,7 +83,12 @@ impl Session {
     }
 
     fn begin_federation(&mut self, federation: Federation, cx: &mut Context<'_>) {
-        self.mark(FEDERATION_NAME, &federation.name, cx.out);
+        self.mark(
+            PeerRole::Federation,
+            FEDERATION_NAME,
+            &federation.name,
+            cx.out,
+        );
         self.site.get_or_insert_default().federation = Some(federation);
     }
 

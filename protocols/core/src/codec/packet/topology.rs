@@ -15,8 +15,8 @@ body! {
 
     /// Asks whether the broker is the node that the client was connected to, or has taken over its messages.
     ///
-    /// Clients from 2.57 on call it CONNECT and append their version and credentials. As in Artemis 2.44 these are not
-    /// read: each session logs in.
+    /// Clients from 2.57 on call it CONNECT and append their version and credentials, which are not
+    /// part of this value.
     CheckForFailover {
         /// The node that the client was connected to.
         node_id: Option<String>,

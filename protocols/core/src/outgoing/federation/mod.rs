@@ -26,7 +26,8 @@ use hind_model::security::user::Identity;
 use hind_model::site::{CoreStream, FEDERATION_NAME, LinkId, SiteCommand, SiteOrder, SiteTask};
 use hind_model::time::Now;
 
-use super::forward::{Identification, session_refused};
+use super::forward::Identification;
+use super::link::session_refused;
 use super::link::{Context, Job, Step, failed, refusal_text, unique_names};
 use crate::client::{Incoming, SessionChannel, SessionOptions};
 use crate::cluster::node_from_topology;
@@ -312,6 +313,7 @@ impl Job for Federation {
             Incoming::Outcome(..)
             | Incoming::Credit(_)
             | Incoming::Cluster(_)
+            | Incoming::Connected(_)
             | Incoming::ClusterLogin(_) => {}
         }
         Ok(())

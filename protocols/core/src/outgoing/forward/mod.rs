@@ -29,12 +29,11 @@ use hind_model::security::user::Credentials;
 use hind_model::time::{Instant, Now};
 
 use super::Options;
-use super::link::{Context, Job, Step, failed, refusal_text, unique_names};
+use super::link::{Context, Job, Step, failed, refusal_text, session_refused, unique_names};
 use crate::client::{Departure, Incoming, SessionChannel, SessionOptions};
 use crate::cluster::node_from_topology;
 use crate::codec::Packet;
 use crate::codec::packet::address::BindingQuery;
-use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::topology::ClusterTopology;
 use diverts::{DivertQuery, Diverts};
 use notifications::Notifications;
@@ -226,15 +225,6 @@ impl Forwarder {
     }
 }
 
-pub(super) fn session_refused(exception: &Exception, cx: &mut Context<'_>) -> Close {
-    let text = refusal_text(exception);
-    let codes = [code::SECURITY_EXCEPTION, code::CLUSTER_SECURITY_EXCEPTION];
-    if codes.contains(&exception.code) {
-        cx.report(Report::LoginRefused(text.clone()));
-    }
-    failed(format!("the target refused the session: {text}"))
-}
-
 impl Job for Forwarder {
     fn incoming(&mut self, incoming: Incoming, cx: &mut Context<'_>) -> Step {
         if let Some(query) = self.divert_query.as_mut().filter(|it| it.is_for(&incoming)) {
@@ -263,6 +253,7 @@ impl Job for Forwarder {
             Incoming::Outcome(.., Ok(()))
             | Incoming::Credit(_)
             | Incoming::Cluster(_)
+            | Incoming::Connected(_)
             | Incoming::ClusterLogin(_) => {}
         }
         Ok(())

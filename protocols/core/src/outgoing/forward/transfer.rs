@@ -116,7 +116,7 @@ impl Transfer {
         cx.client.send_packet(session, &create, &mut cx.out.bytes);
         self.producer = Some(Producer {
             session,
-            encoder: Encoder::new(&self.forward, is_hind, self.embedding.clone()),
+            encoder: Encoder::for_target(&self.forward, cx.client, self.embedding.clone()),
             is_hind,
             window: self
                 .forward
@@ -139,7 +139,7 @@ impl Transfer {
         (self.forward, self.routes, self.is_finishing) = (forward, Some(routes), false);
         match &mut self.producer {
             Some(it) => {
-                it.encoder = Encoder::new(&self.forward, it.is_hind, self.embedding.clone())
+                it.encoder = Encoder::for_target(&self.forward, cx.client, self.embedding.clone())
             }
             None => self.begin(session, cx),
         }

@@ -271,8 +271,7 @@ impl ScaleDown {
                     duplicate_detection: false,
                     ..forward(&self.task, Arc::default())
                 };
-                let is_hind = cx.client.hind_node_id().is_some();
-                let encoder = Encoder::new(&forward, is_hind, self.embedding.clone());
+                let encoder = Encoder::for_target(&forward, cx.client, self.embedding.clone());
                 let session = self.sessions().branches;
                 Work::Branch(Box::new(Branch::begin(
                     session,

@@ -172,7 +172,7 @@ fn release_0_1_0_is_told_from_artemis_and_gets_one_message_at_a_time() {
 fn the_client_id_and_the_size_of_large_messages_apply_at_artemis() {
     let forward = Forward {
         client_id: Some("branch".into()),
-        min_large_message_size: 5,
+        min_large_message_size: 500,
         ..core_bridge()
     };
     let mut bridge = Bridge::dial(forward);
@@ -182,8 +182,9 @@ fn the_client_id_and_the_size_of_large_messages_apply_at_artemis() {
     };
     assert_eq!(create.client_id, Form(Some(Some("branch".to_owned()))));
     bridge.accept_session();
-    for body in ["four", "five!"] {
-        bridge.deliver("q", Bytes::from(body));
+    // The size is that of the encoded message, which the target limits.
+    for size in [100, 499] {
+        bridge.deliver("q", Bytes::from(vec![7; size]));
     }
     let packets = bridge.packets();
     assert!(

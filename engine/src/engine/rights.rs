@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies changed rights to open connections, and closes the consumers that are no longer allowed.
+
+use std::sync::Arc;
+
+use hind_model::address::name::QUALIFIER;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, ConsumerId, QueueId};
+use hind_model::security::permissions::Permission;
+use hind_model::security::rights::Rights;
+
+use super::Engine;
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::delivery::consumer::close_consumer;
+use crate::mqtt_session::will::sign_again;
+use crate::session::reviews::Review;
+use crate::turn::Turn;
+
+/// The [work](crate::work) of checking one consumer.
+const CHECK: u64 = 2;
+
+impl Engine {
+    /// Takes the host's verdict on a login. The next command of the connection meets it; its consumers are checked by a job.
+    pub(super) fn change_rights(
+        &mut self,
+        from: ConnectionId,
+        rights: Rights,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(client) = self.cx.clients.get_mut(from) else {
+            return;
+        };
+        let sessions = client.sessions.iter_mut();
+        let demoted =
+            Vec::from_iter(sessions.filter_map(|(id, it)| it.apply(&rights).then_some(*id)));
+        self.cx.state.work.spend_each(client.sessions.len());
+        client.rights.retain(|it| it.login != rights.login);
+        if rights.roles.as_ref() != Some(&rights.login.1) {
+            client.rights.push(rights);
+        }
+        self.cx.permission_changes += 1;
+        sign_again(&mut self.cx, from, turn);
+        if !demoted.is_empty() {
+            self.cx.reviews.begin(from).demoted.extend(demoted);
+            self.bridges
+                .review_downstream(&self.cx, from, &self.sites.settings, turn);
+        }
+    }
+
+    pub(super) fn note_given_name(&mut self, from: ConnectionId, name: Option<Arc<str>>) {
+        if let Some(client) = self.cx.clients.get_mut(from) {
+            client.given_name = name;
+        }
+    }
+
+    /// Checks consumers until the work budget ends.
+    pub(super) fn review_consumers(&mut self, turn: &mut Turn<'_>) {
+        while !self.cx.is_exhausted() {
+            self.cx.spend(1);
+            let Some((from, mut review)) = next_review(&mut self.cx) else {
+                return;
+            };
+            while let Some((id, queue)) = next_consumer(&self.cx, from, review.next) {
+                if self.cx.is_exhausted() {
+                    self.cx.reviews.of_connections.insert(from, review);
+                    return;
+                }
+                self.cx.spend(CHECK);
+                if let Some(refusal) = refusal_of(&mut self.cx, (from, id), queue, &review) {
+                    self.end_consumer((from, id), refusal, turn);
+                }
+                let Some(next) = id.0.checked_add(1) else {
+                    break;
+                };
+                review.next = ConsumerId(next);
+            }
+        }
+    }
+
+    /// A durable subscription stays, with its messages, for when the permission returns.
+    fn end_consumer(&mut self, key: ConsumerKey, refusal: Refusal, turn: &mut Turn<'_>) {
+        self.termini
+            .suspend(&mut router!(self), &mut self.purges, key, false, turn);
+        close_consumer(&mut router!(self), &mut self.purges, key, false, turn);
+        self.cx
+            .send_event(key.0, Event::Detached(key.1, refusal), turn);
+    }
+}
+
+fn next_review(cx: &mut Context) -> Option<(ConnectionId, Review)> {
+    if let Some(first) = cx.reviews.all_from.take()
+        && let Some((id, _)) = cx.clients.from(first).next()
+    {
+        cx.reviews.all_from = id.0.checked_add(1).map(ConnectionId);
+        cx.reviews.begin(id);
+    }
+    cx.reviews.of_connections.pop_first()
+}
+
+fn next_consumer(
+    cx: &Context,
+    client: ConnectionId,
+    first: ConsumerId,
+) -> Option<(ConsumerId, QueueId)> {
+    let mut consumers = cx.clients.get(client)?.consumers.range(first..);
+    consumers.next().map(|(id, queue)| (*id, *queue))
+}
+
+/// Why the consumer could not be opened now, if it could not.
+fn refusal_of(
+    cx: &mut Context,
+    key: ConsumerKey,
+    queue: QueueId,
+    review: &Review,
+) -> Option<Refusal> {
+    let queue = cx.state.queues.get(queue)?;
+    let session_id = queue.session_of(key)?;
+    let browses = queue.is_stream() || queue.consumers().get(&key).is_none_or(|it| it.browses);
+    let permission = if browses {
+        Permission::Browse
+    } else {
+        Permission::Consume
+    };
+    let name: Arc<str> = match queue.is_stream() {
+        true => Arc::clone(queue.address_name()),
+        false => format!("{}{QUALIFIER}{}", queue.address_name(), queue.name()).into(),
+    };
+    let session = cx.clients.get_mut(key.0)?.sessions.get_mut(&session_id)?;
+    if session.authorize(&cx.settings, permission, &name).is_err() {
+        // Once more, for the audit log and `hind why`.
+        return cx.authorize(key.0, session_id, permission, &name).err();
+    }
+    let filters_by_roles = cx.settings.management.role_properties().next().is_some();
+    (filters_by_roles && review.demoted.contains(&session_id)).then_some(Refusal::Unknown(
+        "consumer: it was closed because its user has lost a role",
+    ))
+}
