@@ -82,8 +82,8 @@ unpack_artemis() {
 # Maven's local repository is not safe for concurrent downloads, so everything is fetched before the suites start.
 fetch_java_libraries() {
     local profile project
-    # jakarta is Artemis's client 2.57, which the HA suites use too.
-    for profile in old jakarta hornetq qpid-jakarta matrix; do
+    # jakarta is Artemis's client 2.57, which the HA suites use too; server is its broker.
+    for profile in old jakarta server hornetq qpid-jakarta matrix; do
         maven --file conformance/interop/protocols/jms/pom.xml --activate-profiles "$profile" dependency:resolve
     done
     for project in arbiters bodies tracing web; do maven --file "conformance/interop/$project/pom.xml" dependency:resolve; done

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from support.raw_core import CHANNEL, CREATE_SESSION, CREATE_SESSION_RESPONSE, FRAME_HEAD, VERSION, short_string
+from support.raw_core import CHANNEL, CREATE_SESSION, CREATE_SESSION_RESPONSE, FRAME_HEAD, VERSION, java_string
 from support.replicated_pair import REDIRECT, ReplicatedPair
 
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
@@ -45,9 +45,9 @@ def create_session(link, reader, version=VERSION):
     while not {CREATE_SESSION_RESPONSE, DISCONNECT} & set(kinds):
         kinds.append(read_packet(reader)[0])
         if len(kinds) == 1:
-            login = (b"\1" + short_string("a")) * 2
+            login = (b"\1" + java_string("a")) * 2
             options = struct.pack(">i???i??", 102400, False, True, True, -1, False, False)
-            write(CREATE_SESSION, 1, short_string("s") + struct.pack(">qi", CHANNEL, version) + login + options)
+            write(CREATE_SESSION, 1, java_string("s") + struct.pack(">qi", CHANNEL, version) + login + options)
     return kinds
 
 

@@ -15,14 +15,14 @@ import scramp
 
 from support import paho, qpid_proton
 from support.broker import PASSWORD, USER, Broker, acceptor_parameters, changes, core_settings, wait_until
-from support.raw_core import FRAME_HEAD, XaSession, short_string
+from support.raw_core import FRAME_HEAD, XaSession, java_string
 from support.raw_mqtt import AUTH, CONNECT, RawMqtt, packet, text, written
 from support.raw_openwire import RawOpenWire, accepted
 from support.raw_stomp import RawStomp, login
 
 pytestmark = pytest.mark.hind_only
 
-FREE, PERIOD = 5, 10  # the failures of one user that are free, and the seconds after which another is
+FREE, WAIT = 5, 5  # the failures of one user that are free, and the seconds that a further login waits
 CLUSTER_CONNECT, CLUSTER_CHANNEL = 125, 3
 METHOD, DATA, CONTINUE, REAUTHENTICATE = 0x15, 0x16, 0x18, 0x19
 SCRAM = "SCRAM-SHA-256"
@@ -117,7 +117,7 @@ def by_scram(broker, user, password):
 
 def as_member(broker, password):
     with socket.create_connection(("127.0.0.1", broker.port("core")), timeout=30) as client, client.makefile("rb") as reader:
-        body = short_string("cluster") + short_string(password)
+        body = java_string("cluster") + java_string(password)
         client.sendall(b"ARTEMIS" + FRAME_HEAD.pack(FRAME_HEAD.size - 4 + len(body), CLUSTER_CONNECT, CLUSTER_CHANNEL) + body)
         return reader.read(FRAME_HEAD.size + 1)[-1] != 0
 
@@ -148,7 +148,7 @@ def test_after_five_wrong_passwords_the_right_one_waits_on_every_protocol(broker
     assert all(log_in(broker, user, "right") for user, log_in in LOGINS.items()) and by_stomp(broker, USER, PASSWORD)
     with ThreadPoolExecutor(len(LOGINS)) as threads:
         delays = dict(zip(LOGINS, threads.map(delay, LOGINS), strict=True))
-    assert min(delays.values()) >= PERIOD, delays
+    assert min(delays.values()) >= WAIT, delays
     assert by_stomp(broker, USER, PASSWORD)
     assert metric(broker, "throttled_logins") == len(LOGINS)
     assert "from 127.0.0.1 as user" in finding(broker, "logins-throttled")
@@ -164,6 +164,24 @@ def test_tokens_and_an_outdated_password_hold_up_nobody_else(broker):
     assert (throttled := metric(broker, "throttled_logins")) > 0
     assert by_stomp(broker, "outdated", "right")
     assert metric(broker, "throttled_logins") == throttled
+
+
+@pytest.mark.parametrize("is_strict", [False, True])
+def test_a_fleet_with_outdated_passwords_locks_out_a_new_client_only_if_throttling_is_strict(start_broker, is_strict):
+    broker = start_broker(Guarded, anonymous=False, configure=core_settings(login_throttling_strict=str(is_strict).lower()))
+
+    def code(user, password):
+        with RawMqtt(broker.port("mqtt")) as client:
+            client.send(packet(CONNECT, text("MQTT") + b"\x04\xc2\0\0" + text("") + text(user) + text(password)))
+            return client.packet(30).body[1]
+
+    with ThreadPoolExecutor(140) as threads:
+        outdated = [threads.submit(code, f"retired{number}", f"old{number}") for number in range(100)]
+        wait_until(lambda: metric(broker, "throttled_logins"), what="the throttling", pause=0.05)
+        right = set(threads.map(lambda _: code("mqtt", "right"), range(40)))
+    # 3 is "server unavailable", and 4 "bad user name or password".
+    assert {it.result() for it in outdated} == ({3, 4} if is_strict else {4})
+    assert 3 in right and 4 not in right if is_strict else right == {0}
 
 
 def test_the_cluster_password_reauthentication_and_the_web_server_are_throttled_until_that_is_turned_off(broker):

@@ -246,6 +246,17 @@ def test_a_downstream_needs_a_role_and_ends_with_its_sender(start_broker):
 
 
 @pytest.mark.hind_only
+@pytest.mark.parametrize("credentials", ["", f' user="{USER}" password="wrong"'])
+def test_a_downstream_without_a_valid_login_is_refused(start_broker, credentials):
+    first, second = free_offsets(2)
+    topic, pushed = addresses("", "news"), federated(second, first, stream("downstream", "d", "other", "p") + NEWS)
+    receiver = start_broker(offset=first, configure=changes(topic, subscription, federated(first, second, "", "amq")), anonymous=False)
+    sender = start_broker(offset=second, configure=changes(topic, pushed, lambda xml: xml.replace(f' user="{USER}" password="{PASSWORD}"', credentials)))
+    wait_until(lambda: "login refused" in sender.log_text(), SECONDS, "the refusal", pause=0.05)
+    assert Site(sender).await_queues("news", 0) == [] and "AMQ224160" not in receiver.log_text()
+
+
+@pytest.mark.hind_only
 def test_a_reload_adds_and_removes_an_upstream(start_broker):
     source, target = upstream_of(start_broker, NEWS, subscription, core_settings(configuration_file_refresh_period=100))
     source.await_consumers(BACKLOG, 1)

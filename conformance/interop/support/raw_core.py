@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An XA session of Core by bytes, for scripts that need a prepared branch and no JVM."""
+"""Core by bytes, for what no client sends, and for scripts that need a prepared XA branch and no JVM."""
 
 import socket
 import struct
+from typing import Self
 
 EXCEPTION, NULL_RESPONSE, CREATE_SESSION, CREATE_SESSION_RESPONSE, CREATE_CONSUMER = 20, 21, 30, 31, 40
 XA_START, XA_END, XA_COMMIT, XA_PREPARE, XA_RESPONSE = 51, 52, 53, 54, 55
@@ -23,29 +24,29 @@ def simple_string(text: str) -> bytes:
     return block(text.encode("utf-16-le"))
 
 
-def short_string(text: str) -> bytes:
-    """Core's other string encoding, which has this form up to eight characters."""
-    assert len(text) <= 8, text
-    return struct.pack(">i", len(text)) + text.encode("utf-16-be")
+def java_string(text: str) -> bytes:
+    """Core's other string encoding, for ASCII."""
+    encoded = text.encode("utf-16-be") if len(text) <= 8 else struct.pack(">h", len(text)) + text.encode("ascii")
+    return struct.pack(">i", len(text)) + encoded
 
 
 def xid(format_id: int, global_id: bytes, qualifier: bytes) -> bytes:
     return struct.pack(">i", format_id) + block(qualifier) + block(global_id)
 
 
-class XaSession:
-    """One connection with one XA session. Every method waits for the broker's answer."""
+class RawCore:
+    """One connection, on which any packet may be sent."""
 
-    def __init__(self, port: int, user: str, password: str) -> None:
+    def __init__(self, port: int) -> None:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=30)
         self.reader = self.socket.makefile("rb")
         self.socket.sendall(b"ARTEMIS")
-        login = b"\1" + short_string(user) + b"\1" + short_string(password)
-        # Large message size, XA, no automatic commits, no confirmation window, no pre-acknowledgement, no default address.
-        options = struct.pack(">i???i??", 102400, True, False, False, -1, False, False)
-        self.write(CREATE_SESSION, short_string("xa") + struct.pack(">qi", CHANNEL, VERSION) + login + options, channel=1)
-        self.read(CREATE_SESSION_RESPONSE)
-        self.write(START_SESSION, b"")
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
 
     def close(self) -> None:
         self.reader.close()
@@ -54,14 +55,37 @@ class XaSession:
     def write(self, kind: int, body: bytes, channel: int = CHANNEL) -> None:
         self.socket.sendall(FRAME_HEAD.pack(FRAME_HEAD.size - 4 + len(body), kind, channel) + body)
 
+    def packet(self) -> tuple[int, bytes]:
+        """The kind and the body of the next packet. Raises `ConnectionError` when the broker has closed."""
+        if len(head := self.reader.read(FRAME_HEAD.size)) < FRAME_HEAD.size:
+            raise ConnectionError("the broker closed the connection")
+        length, kind, _ = FRAME_HEAD.unpack(head)
+        return kind, self.reader.read(length + 4 - FRAME_HEAD.size)
+
     def read(self, wanted: int) -> bytes:
         """The body of the next packet of this kind."""
         while True:
-            length, kind, _ = FRAME_HEAD.unpack(self.reader.read(FRAME_HEAD.size))
-            body = self.reader.read(length + 4 - FRAME_HEAD.size)
+            kind, body = self.packet()
             assert kind != EXCEPTION, body
             if kind == wanted:
                 return body
+
+    def ask_for_session(self, name: str, user: str, password: str, is_xa: bool = False, window: int = -1) -> None:
+        """`window` is the confirmation window."""
+        login = b"\1" + java_string(user) + b"\1" + java_string(password)
+        # Large message size, XA, no automatic commits, the window, no pre-acknowledgement, no default address.
+        options = struct.pack(">i???i??", 102400, is_xa, False, False, window, False, False)
+        self.write(CREATE_SESSION, java_string(name) + struct.pack(">qi", CHANNEL, VERSION) + login + options, channel=1)
+
+
+class XaSession(RawCore):
+    """One connection with one XA session. Every method waits for the broker's answer."""
+
+    def __init__(self, port: int, user: str, password: str) -> None:
+        super().__init__(port)
+        self.ask_for_session("xa", user, password, is_xa=True)
+        self.read(CREATE_SESSION_RESPONSE)
+        self.write(START_SESSION, b"")
 
     def xa(self, kind: int, body: bytes) -> None:
         self.write(kind, body)

@@ -36,18 +36,19 @@ def wait_for_log(broker: Broker, mark: int, *texts: str) -> None:
     wait_until(lambda: pattern.search(broker.log_text(mark)), 60, f"{texts} in {broker.log}", pause=0.02)
 
 
-def half(kind: type[Broker], program: str | Path, offset: int, peer: int, *flags: str, configure: Change | None = None) -> Broker:
+def half(kind: type[Broker], program: str | Path, offset: int, peer: int, *flags: str, configure: Change | None = None,
+         anonymous: bool = True) -> Broker:
     """One broker of a pair, not yet created. `peer` is the port offset of the other."""
     member = [*CREDENTIALS, "--static-cluster", f"tcp://127.0.0.1:{61616 + peer}"]
-    return kind(program, ["--replicated", *flags, *member], offset=offset, configure=configure)
+    return kind(program, ["--replicated", *flags, *member], offset=offset, configure=configure, anonymous=anonymous)
 
 
 class ReplicatedPair:
     """Starts in sync, with the primary active. `stack` removes both brokers."""
 
-    def __init__(self, stack: ExitStack, program: Path, configure: Change | None = None, flags: Sequence[str] = ()) -> None:
+    def __init__(self, stack: ExitStack, program: Path, configure: Change | None = None, flags: Sequence[str] = (), anonymous: bool = True) -> None:
         def start(kind: type[Broker], offset: int, peer: int, *role: str) -> Broker:
-            broker = stack.enter_context(half(kind, program, offset, peer, "--no-autotune", *role, *flags, configure=configure))
+            broker = stack.enter_context(half(kind, program, offset, peer, "--no-autotune", *role, *flags, configure=configure, anonymous=anonymous))
             stack.callback(broker.print_log)
             return broker
 

@@ -55,6 +55,26 @@
       </dependencies>
     </profile>
     <profile>
+      <id>server</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.artemis</groupId>
+          <artifactId>artemis-server</artifactId>
+          <version>2.57.0</version>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.artemis</groupId>
+          <artifactId>artemis-amqp-protocol</artifactId>
+          <version>2.57.0</version>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.artemis</groupId>
+          <artifactId>artemis-stomp-protocol</artifactId>
+          <version>2.57.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
+    <profile>
       <id>hornetq</id>
       <dependencies>
         <dependency>

@@ -10,6 +10,7 @@ import pytest
 
 from protocols.jms.cutter import Cutter
 from protocols.jms.stories import asked_over_amqp, asked_over_mqtt, killed_between_phases, resources
+from support.broker import acceptor_parameters, changes
 from support.jms import CORE, Project
 from support.replicated_pair import REDIRECT, ReplicatedPair
 
@@ -45,9 +46,19 @@ def test_story(project, broker, story):
 @pytest.mark.hind_only
 def test_a_client_of_a_pair_outlives_the_passive_broker_that_relays_it(project, hind, configure):
     with ExitStack() as stack:
-        pair = ReplicatedPair(stack, hind, configure, REDIRECT)
+        pair = ReplicatedPair(stack, hind, configure, REDIRECT, anonymous=False)
         passive = [f"hind.passive.port={pair.backup.port(project.acceptor)}", f"hind.passive.pid={pair.backup.process.pid}"]
         assert project.run(pair.primary, "pair:connect", "pair:outlive-relay", properties=passive)
+
+
+@pytest.mark.hind_only
+def test_clients_of_a_secured_pair_fail_over(project, hind, configure):
+    # HornetQ's client takes a backup only if it has connected to the port that the broker announces.
+    prefixes = acceptor_parameters("artemis", anycastPrefix="jms.queue.", multicastPrefix="jms.topic.")
+    with ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, changes(configure, prefixes), REDIRECT, anonymous=False)
+        properties = [f"hind.passive.port={pair.backup.port('core')}", f"hind.active.pid={pair.primary.process.pid}"]
+        assert project.run(pair.primary, "pair:fail-over", port=pair.primary.port("core"), properties=properties)
 
 
 @pytest.mark.parametrize("project", ["artemis-jms-client-2.44.0"], indirect=True)

@@ -53,6 +53,27 @@ final class Pairs {
         }
     }
 
+    /** Clients that know only one broker, the active or the passive one, go on at the backup when the active broker is killed. */
+    static void failOver(Client client) throws Exception {
+        Map<String, Object> options = Map.of("ha", true, "reconnectAttempts", -1, "initialConnectAttempts", -1, "retryInterval", 100,
+            "callTimeout", 5000, "confirmationWindowSize", 1 << 20);
+        try (Connection direct = open(options, client.port); Connection guided = open(options, PASSIVE_PORT)) {
+            CountDownLatch directMoved = new CountDownLatch(1);
+            CountDownLatch guidedMoved = new CountDownLatch(1);
+            direct.setExceptionListener(failure -> directMoved.countDown());
+            guided.setExceptionListener(failure -> guidedMoved.countDown());
+            Session first = Client.auto(direct);
+            Session second = Client.auto(guided);
+            Client.sendNumbers(first, client.queue(first), 2);
+            Client.sendNumbers(second, client.queue(second), 1);
+            ProcessHandle.of(Long.getLong("hind.active.pid")).orElseThrow().destroyForcibly();
+            Expect.that(directMoved.await(FAILOVER_MILLIS, TimeUnit.MILLISECONDS), "the active broker's client has not failed over");
+            Expect.that(guidedMoved.await(FAILOVER_MILLIS, TimeUnit.MILLISECONDS), "the passive broker's client has not failed over");
+            Client.sendNumbers(first, client.queue(first), 1);
+            Expect.equal(List.of("0", "1", "0", "0"), Client.take(second.createConsumer(client.queue(second)), 4), "messages");
+        }
+    }
+
     private static Connection open(Map<String, Object> options, Integer... ports) throws JMSException {
         Connection connection = Factory.ofAny(List.of(ports), options).createConnection(Client.USER, Client.USER);
         connection.start();

@@ -53,6 +53,7 @@ public final class Run {
         SCENARIOS.put("cuts:load", Cuts::underLoad);
         SCENARIOS.put("pair:connect", Pairs::connect);
         SCENARIOS.put("pair:outlive-relay", Pairs::outliveRelay);
+        SCENARIOS.put("pair:fail-over", Pairs::failOver);
         SCENARIOS.put("http-bodies:run", Tunnels::bodies);
         SCENARIOS.put("http-waiting:run", Tunnels::waiting);
         SCENARIOS.put("http-flood:run", Tunnels::flood);
