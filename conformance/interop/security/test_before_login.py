@@ -81,21 +81,21 @@ def open_session(client, name, logs_in_first):
 
 
 @pytest.mark.parametrize("is_new_client", [False, True])
-def test_only_the_same_identity_reattaches_a_session(broker, is_new_client):
+def test_no_connection_takes_a_session_that_has_a_password(broker, is_new_client):
     port, name = broker.port("core"), f"session-{is_new_client}"
-    with RawCore(port) as owner, RawCore(port) as stranger, RawCore(port) as other_user, RawCore(port) as same_user:
+    with RawCore(port) as owner, RawCore(port) as stranger, RawCore(port) as other_user:
         open_session(owner, name, is_new_client)
         assert not reattaches(stranger, name)
         connect(other_user, "other", "other")
         assert not reattaches(other_user, name)
         assert until_pong(owner) == ""
-        connect(same_user)
-        assert reattaches(same_user, name) == is_new_client
 
 
 def test_a_parameter_restores_reattachment_by_name(broker):
     with RawCore(port := broker.port_with("coreReattachWithoutLogin")) as owner, RawCore(port) as returning:
         open_session(owner, "by-name", logs_in_first=False)
+        with RawCore(broker.port("core")) as guarded:
+            assert not reattaches(guarded, "by-name")
         assert reattaches(returning, "by-name")
 
 

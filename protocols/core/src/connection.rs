@@ -27,7 +27,7 @@ use crate::login::{BeforeLogin, LOGIN, Pending};
 use crate::login_expiry::LoginExpiries;
 use crate::options::Options;
 use crate::producer;
-use crate::reattach::{Owner, Ownership, ReattachState, next_kind};
+use crate::reattach::{ReattachState, next_kind};
 use crate::requests::Requests;
 use crate::response::{Expected, Outcome};
 use crate::session::Session;
@@ -78,10 +78,10 @@ pub struct Connection {
     pub(crate) before_login: BeforeLogin,
     /// The client has logged in, in any way.
     pub(crate) is_logged_in: bool,
-    /// The identity of the client's CONNECT.
-    pub(crate) proved: Option<Owner>,
-    /// Who may reattach the sessions.
-    pub(crate) ownership: Ownership,
+    /// The login of the client's CONNECT has succeeded.
+    pub(crate) has_connected: bool,
+    /// The client may ask for its sessions over a new connection, and can prove that they are its own.
+    pub(crate) may_be_reattached: bool,
     pub(crate) has_pinged: bool,
     /// The request whose login is in progress.
     pub(crate) login: Option<Pending>,
@@ -128,8 +128,8 @@ impl Connection {
             requests: Requests::default(),
             before_login: BeforeLogin::default(),
             is_logged_in: false,
-            proved: None,
-            ownership: Ownership::NoSession,
+            has_connected: false,
+            may_be_reattached: true,
             has_pinged: false,
             login: None,
             is_member_login: false,

@@ -20,7 +20,7 @@ use crate::codec::{Frame, Malformed, Packet, Version, channel};
 use crate::connection::Connection;
 use crate::context::send_packet;
 use crate::greeting;
-use crate::login::{BeforeLogin, Pending};
+use crate::login::Pending;
 use crate::session::Session;
 use crate::topology::Subscription;
 
@@ -73,15 +73,13 @@ impl Connection {
         let sends_away = self.sends_away();
         match Packet::decode(frame, self.version)? {
             Packet::CheckForFailover(check) => {
-                let BeforeLogin {
-                    hides_topology,
-                    guards_sessions,
-                    ..
-                } = self.before_login;
-                let is_checked = (hides_topology || guards_sessions) && !sends_away;
+                let is_checked = self.before_login.hides_topology && !sends_away;
+                let credentials = connect::credentials(frame)?;
+                // The clients that send credentials here never ask to reattach.
+                self.may_be_reattached &= credentials.is_none();
                 // The federation of Artemis 2.57 sends empty credentials here, and its real ones with the session.
-                match connect::credentials(frame)?.filter(|it| *it != Plain::default()) {
-                    Some(Plain { user, password }) if is_checked && self.proved.is_none() => {
+                match credentials.filter(|it| *it != Plain::default()) {
+                    Some(Plain { user, password }) if is_checked && !self.has_connected => {
                         self.log_in(Pending::Connect(check), Credentials { user, password }, out);
                     }
                     _ => self.check_for_failover(now, &check, out),
@@ -232,7 +230,7 @@ impl Connection {
         let number = create.channel as u32;
         // Before the response, so that the client knows the backup as soon as it has a session.
         self.reveal_topology(self.read_at, out);
-        let known_as = self.offer_reattachment(&create.name, &identity, out);
+        let known_as = self.offer_reattachment(&create.name, out);
         let mut session = Session::open(channel, &create, identity, &mut self.cx(out).0);
         session.known_as = known_as;
         session.login_expiry = self.expiries.for_new_session();

@@ -13,7 +13,6 @@ use hind_model::security::user::{Credentials, Identity};
 use crate::codec::packet::session::CreateSession;
 use crate::codec::packet::topology::CheckForFailover;
 use crate::connection::{Connection, GUEST_FRAME_MAX};
-use crate::reattach::Owner;
 use crate::refusal;
 
 /// The ticket of a login. No request of a session uses it.
@@ -24,7 +23,7 @@ pub(crate) const LOGIN: Ticket = Ticket(0);
 pub struct BeforeLogin {
     /// `coreConnectionSecurityEnabled`: it is told no address and no connector.
     pub hides_topology: bool,
-    /// Unless `coreReattachWithoutLogin`: it reattaches only sessions of the identity that it has proved.
+    /// Unless `coreReattachWithoutLogin`: a session that has a password cannot be reattached.
     pub guards_sessions: bool,
     /// `coreInitialMaxFrameSize`, in bytes with the length field.
     pub frame_bytes_max: usize,
@@ -121,7 +120,7 @@ impl Connection {
         let now = self.read_at;
         match self.login.take() {
             Some(Pending::Connect(check)) => {
-                self.proved = Some(Owner::of(&identity));
+                self.has_connected = true;
                 self.reveal_topology(now, out);
                 self.check_for_failover(now, &check, out);
             }

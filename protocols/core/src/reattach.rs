@@ -4,15 +4,15 @@
 //!
 //! The state machine waits without a socket (see [`Reattachment`]). The engine does not notice the interruption.
 //!
-//! The new socket gets the whole connection. So with security it must have proved the identity of all its sessions. The name under
-//! which the host knows a session includes that identity, and any other client finds nothing.
+//! The new socket gets the whole connection. So with security it must have proved the identity of all its sessions. A client before
+//! 2.57 sends its password only with a session, so it can prove only its certificate, which the host compares. A later client never
+//! asks to reattach, so its sessions end with its socket and give up their messages at once.
 
 use std::sync::Arc;
 
 use bytes::BytesMut;
 use hind_model::command::{Command, SessionCommand};
 use hind_model::protocol::{Outbound, Reattachment};
-use hind_model::security::user::Identity;
 
 use crate::codec::packet::session::{ReattachSession, ReattachSessionResponse};
 use crate::codec::{Frame, Kind, Malformed, Packet, channel};
@@ -34,50 +34,6 @@ pub(crate) enum ReattachState {
     Draining(ReattachSession),
 }
 
-/// What a connection must have proved to reattach a session.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Owner(
-    /// The user and roles. Empty for a login without credentials, for which the host compares the certificates.
-    String,
-);
-
-impl Owner {
-    pub fn of(identity: &Identity) -> Self {
-        Self(format!(
-            "{:?}",
-            (&identity.user, &identity.roles, identity.is_member)
-        ))
-    }
-
-    /// The name of a session for the host. The length keeps a session's name from passing for a part of the identity.
-    fn name_of(&self, session: &str) -> Arc<str> {
-        format!("{}:{}{session}", self.0.len(), self.0).into()
-    }
-}
-
-/// Who may reattach the sessions of a connection.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Ownership {
-    /// It has had no session yet.
-    NoSession,
-    /// Any client that knows a name: there is no security.
-    Anyone,
-    Of(Owner),
-    /// No client: one before 2.57 cannot prove a password first, and no client can prove two identities.
-    Nobody,
-}
-
-impl Ownership {
-    /// The name of a session for the host; `None` if it cannot be reattached.
-    fn name_of(&self, session: &str) -> Option<Arc<str>> {
-        match self {
-            Self::Anyone => Some(session.into()),
-            Self::Of(owner) => Some(owner.name_of(session)),
-            Self::NoSession | Self::Nobody => None,
-        }
-    }
-}
-
 impl ReattachState {
     /// Whether reading from the socket must pause.
     pub const fn must_wait(&self) -> bool {
@@ -86,11 +42,11 @@ impl ReattachState {
 }
 
 impl Connection {
-    /// The sessions that this connection may reattach.
-    fn claim(&self) -> Ownership {
+    /// The name of a session for the host. A guarded acceptor must not find the sessions of one that trusts its clients.
+    fn name_for_host(&self, session: &str) -> Arc<str> {
         match self.before_login.guards_sessions {
-            true => Ownership::Of(self.proved.clone().unwrap_or_default()),
-            false => Ownership::Anyone,
+            true => format!("anonymous:{session}").into(),
+            false => session.into(),
         }
     }
 
@@ -99,21 +55,13 @@ impl Connection {
     pub(crate) fn offer_reattachment(
         &mut self,
         name: &str,
-        identity: &Identity,
         out: &mut Outbound,
     ) -> Option<Arc<str>> {
-        let is_provable = match &self.proved {
-            _ if !self.before_login.guards_sessions => true,
-            Some(proved) => *proved == Owner::of(identity),
-            None => self.is_anonymous_login,
-        };
-        let claim = self.claim();
-        if is_provable && [&Ownership::NoSession, &claim].contains(&&self.ownership) {
-            self.ownership = claim;
-        } else if std::mem::replace(&mut self.ownership, Ownership::Nobody) != Ownership::Nobody {
+        if self.may_be_reattached && self.before_login.guards_sessions && !self.is_anonymous_login {
+            self.may_be_reattached = false;
             self.sessions.values_mut().for_each(|it| it.forget(out));
         }
-        let name = self.ownership.name_of(name)?;
+        let name = self.may_be_reattached.then(|| self.name_for_host(name))?;
         out.succession.push(Reattachment::Known(Arc::clone(&name)));
         Some(name)
     }
@@ -140,8 +88,8 @@ impl Connection {
         let Some(Packet::ReattachSession(wanted)) = packet.transpose()? else {
             return Ok(false);
         };
-        let name = self.claim().name_of(&wanted.name);
-        out.succession.extend(name.map(Reattachment::Wanted));
+        let name = self.name_for_host(&wanted.name);
+        out.succession.push(Reattachment::Wanted(name));
         self.reattach_state = ReattachState::Searching;
         Ok(true)
     }

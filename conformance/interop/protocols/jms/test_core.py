@@ -62,7 +62,17 @@ def test_clients_of_a_secured_pair_fail_over(project, hind, configure):
 
 
 @pytest.mark.parametrize("project", ["artemis-jms-client-2.44.0"], indirect=True)
-def test_a_session_survives_a_cut_each_second(project, broker):
+def test_a_session_survives_a_cut_each_second(project, start_broker, configure):
     """For a minute; nothing is lost and nothing comes twice."""
+    broker = start_broker(configure=changes(configure, acceptor_parameters("artemis", coreReattachWithoutLogin="true")))
     with Cutter(broker.port(project.acceptor), 1) as cutter:
         assert project.run(broker, "cuts:load", port=cutter.port), f"after {cutter.cuts} cuts"
+    broker.assert_alive()
+
+
+@pytest.mark.parametrize("project", ["artemis-jms-client-2.44.0", "artemis-jakarta-client-2.57.0"], indirect=True)
+def test_a_session_that_cannot_reattach_holds_no_message_back(project, broker):
+    """2.44 cannot prove its password, and 2.57 does not ask."""
+    with Cutter(broker.port(project.acceptor), 1) as cutter:
+        assert project.run(broker, "cuts:recreate", port=cutter.port, properties=["hind.cuts.seconds=5"])
+    assert cutter.cuts > 0

@@ -22,6 +22,7 @@ pytestmark = pytest.mark.needs("mvn", "java")
 
 HTTP = "httpEnabled=true"
 SCENARIOS = "http-bodies:run,http-waiting:run,http-flood:run,transacted,request-reply"
+POLLING = {"httpResponseTime": 300, "httpServerScanPeriod": 100}
 HANDSHAKE = b"POST / HTTP/1.1\r\nContent-Length: 7\r\n\r\nARTEMIS"
 
 
@@ -37,7 +38,7 @@ def configure(project):
 
 @pytest.fixture(scope="module")
 def broker(share_broker, configure):
-    return share_broker(configure=changes(configure, acceptor_parameters("artemis", httpResponseTime=300, httpServerScanPeriod=100)))
+    return share_broker(configure=changes(configure, acceptor_parameters("artemis", **POLLING)))
 
 
 def test_scenarios(project, broker, setting):
@@ -56,7 +57,8 @@ def test_the_tunnel_runs_inside_tls(project, start_broker, configure):
     assert project.run(broker, "http-bodies:run", url=f"{HTTP}&sslEnabled=true&trustAll=true&verifyHost=false")
 
 
-def test_a_session_reattaches_through_a_new_tunnel(project, broker):
+def test_a_session_reattaches_through_a_new_tunnel(project, start_broker, configure):
+    broker = start_broker(configure=changes(configure, acceptor_parameters("artemis", coreReattachWithoutLogin="true", **POLLING)))
     with Cutter(broker.port("core"), 1) as cutter:
         assert project.run(broker, "cuts:load", port=cutter.port, url=f"{HTTP}&httpClientIdleTime=5&httpClientIdleScanPeriod=5",
                            properties=["hind.cuts.seconds=5"])

@@ -23,10 +23,19 @@ final class Cuts {
 
     /** Somebody between client and broker cuts every connection each second; every message arrives once, in order. */
     static void underLoad(Client client) throws Exception {
+        run(client, false);
+    }
+
+    /** The same when the client recreates its sessions: a message may come again, but none is left out. */
+    static void recreating(Client client) throws Exception {
+        run(client, true);
+    }
+
+    private static void run(Client client, boolean mayRepeat) throws Exception {
         Session session = Client.auto(client.connect(OPTIONS));
         Session receiving = Client.auto(client.connect(OPTIONS));
         MessageConsumer consumer = receiving.createConsumer(client.queue(receiving));
-        CompletableFuture<Integer> received = CompletableFuture.supplyAsync(() -> receive(consumer));
+        CompletableFuture<Integer> received = CompletableFuture.supplyAsync(() -> receive(consumer, mayRepeat));
         MessageProducer producer = session.createProducer(client.queue(session));
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(SECONDS);
         int sent = 0;
@@ -36,7 +45,7 @@ final class Cuts {
         send(session, producer, "end");
         Expect.equal(sent, received.get(Client.PATIENCE, TimeUnit.MILLISECONDS), "messages");
         Expect.that(sent > 100, "only " + sent + " messages in " + SECONDS + " s");
-        System.out.println("        " + sent + " messages, each once");
+        System.out.println("        " + sent + " messages");
     }
 
     /** Until it is confirmed; the duplicate id keeps it from being there twice. */
@@ -55,15 +64,17 @@ final class Cuts {
         }
     }
 
-    private static int receive(MessageConsumer consumer) {
+    private static int receive(MessageConsumer consumer, boolean mayRepeat) {
         try {
-            for (int number = 0; ; number++) {
+            for (int number = 0; ; ) {
                 TextMessage message = (TextMessage) consumer.receive(Client.PATIENCE);
                 Expect.that(message != null, "message " + number + " did not come");
                 if (message.getText().equals("end")) {
                     return number;
                 }
-                Expect.equal(Integer.toString(number), message.getText(), "the next message");
+                if (!mayRepeat || Integer.parseInt(message.getText()) >= number) {
+                    Expect.equal(Integer.toString(number++), message.getText(), "the next message");
+                }
             }
         } catch (JMSException error) {
             throw new IllegalStateException(error);

@@ -51,6 +51,7 @@ public final class Run {
         SCENARIOS.put("xa:prepare", Branches::prepare);
         SCENARIOS.put("xa:recover", Branches::recover);
         SCENARIOS.put("cuts:load", Cuts::underLoad);
+        SCENARIOS.put("cuts:recreate", Cuts::recreating);
         SCENARIOS.put("pair:connect", Pairs::connect);
         SCENARIOS.put("pair:outlive-relay", Pairs::outliveRelay);
         SCENARIOS.put("pair:fail-over", Pairs::failOver);
