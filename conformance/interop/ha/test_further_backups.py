@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A shared store with several backups: who is announced, who takes over, and that a Core client follows."""
 
-import socket
 import struct
 from contextlib import ExitStack, closing
 from pathlib import Path
@@ -10,7 +9,7 @@ import pytest
 
 from differential.jvm import java_class
 from support.broker import ACTIVE, PASSWORD, USER, Broker, free_offsets, wait_until
-from support.raw_core import FRAME_HEAD, VERSION
+from support.raw_core import CREATE_SESSION_RESPONSE, VERSION, RawCore
 from support.replicated_pair import end, log_end, use_program, wait_for_log
 from support.stomp_py import Client
 
@@ -46,13 +45,12 @@ def start(broker, line):
 
 
 def named(active, brokers):
-    """The brokers whose ports are in the topology that a new Core client gets."""
-    with socket.create_connection((active.host, active.port("core")), SECONDS) as link, link.makefile("rb") as reader:
-        link.sendall(b"ARTEMIS" + FRAME_HEAD.pack(FRAME_HEAD.size + 1, SUBSCRIBE_TOPOLOGY, 0) + struct.pack(">?i", False, VERSION))
-        kind = None
-        while kind != TOPOLOGY:
-            length, kind, _ = FRAME_HEAD.unpack(reader.read(FRAME_HEAD.size))
-            body = reader.read(length + 4 - FRAME_HEAD.size)
+    """The brokers whose ports are in the topology that a Core client gets after its login."""
+    with RawCore(active.port("core")) as client:
+        client.ask_for_session("topology", USER, PASSWORD)
+        client.read(CREATE_SESSION_RESPONSE)
+        client.write(SUBSCRIBE_TOPOLOGY, struct.pack(">?i", False, VERSION), channel=0)
+        body = client.read(TOPOLOGY)
     return {it for it in brokers if str(it.port("core")).encode("utf-16-be") in body}
 
 
