@@ -135,8 +135,8 @@ pub(crate) fn standalone(node_id: &Arc<str>, now: Now, last: bool, version: Vers
 }
 
 /// The CLUSTER_TOPOLOGY for a client that has not logged in: no connector has parameters.
-pub(crate) fn placeholder(node: &Node, version: Version) -> Packet {
-    in_form(node, None, true, &[], version, version.topology_form(false))
+pub(crate) fn placeholder(node: &Node, last: bool, version: Version) -> Packet {
+    in_form(node, None, last, &[], version, version.topology_form(false))
 }
 
 fn in_form(

@@ -79,12 +79,12 @@ impl Connection {
         if let Some(topology) = self.topology.as_ref().filter(|it| is_probe && it.is_here) {
             (node.event, node.active) = (Topology::event(0, true, 0), topology.active.clone());
         }
-        let packet = cluster::placeholder(&node, self.version);
+        let packet = |last| cluster::placeholder(&node, last, self.version);
         if !matches!(self.routing, Routing::Off) {
             // See `send_topology`.
-            send_control(&packet, self.version, out);
+            send_control(&packet(false), self.version, out);
         }
-        send_control(&packet, self.version, out);
+        send_control(&packet(true), self.version, out);
     }
 
     /// The client has logged in. Sends the topology if it has had only the placeholder.
