@@ -17,7 +17,7 @@ from support.replicated_pair import REDIRECT, ReplicatedPair
 SAMPLES = Path(__file__).resolve().parents[3] / "tls" / "src" / "store" / "samples"
 SERVER = SAMPLES / "server-certificate.pem"
 TLS = f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};keyStorePassword=store-secret"
-SUBSCRIBE_TOPOLOGY, TOPOLOGY, DISCONNECT = 113, 122, 124
+SUBSCRIBE_TOPOLOGY, TOPOLOGY_V2, DISCONNECT, EXCEPTION = 113, 114, 124, 20
 DISCONNECT_V3 = -19
 # The first version of Core that has redirects.
 FOLLOWS_REDIRECTS = 131
@@ -42,7 +42,7 @@ def create_session(link, reader, version=VERSION):
     link.sendall(b"ARTEMIS")
     write(SUBSCRIBE_TOPOLOGY, 0, struct.pack(">?i", False, version))
     kinds = []
-    while not {CREATE_SESSION_RESPONSE, DISCONNECT} & set(kinds):
+    while not {CREATE_SESSION_RESPONSE, DISCONNECT, EXCEPTION} & set(kinds):
         kinds.append(read_packet(reader)[0])
         if len(kinds) == 1:
             login = (b"\1" + java_string("a")) * 2
@@ -68,7 +68,8 @@ def test_a_tls_client_is_relayed_unless_certificates_identify_clients(hind):
             config.write(CERTIFICATE_LOGIN)
         (etc / "broker.xml").write_text((etc / "broker.xml").read_text().replace(TLS, f"{TLS};securityDomain=certificates"))
         pair.rejoin(pair.backup)
-        assert answers(pair.backup.port("core")) == [TOPOLOGY, DISCONNECT]
+        # The passive broker checks the login itself, and this client has no certificate.
+        assert answers(pair.backup.port("core")) == [TOPOLOGY_V2, EXCEPTION]
 
 
 def test_a_tls_acceptor_beside_a_plain_connector_fails_the_handshake_while_passive(hind):
