@@ -83,11 +83,13 @@ def open_session(client, name, logs_in_first):
 @pytest.mark.parametrize("is_new_client", [False, True])
 def test_no_connection_takes_a_session_that_has_a_password(broker, is_new_client):
     port, name = broker.port("core"), f"session-{is_new_client}"
-    with RawCore(port) as owner, RawCore(port) as stranger, RawCore(port) as other_user:
+    with RawCore(port) as owner, RawCore(port) as stranger, RawCore(port) as other_user, RawCore(port) as same_user:
         open_session(owner, name, is_new_client)
         assert not reattaches(stranger, name)
         connect(other_user, "other", "other")
         assert not reattaches(other_user, name)
+        connect(same_user)
+        assert not reattaches(same_user, name)
         assert until_pong(owner) == ""
 
 
