@@ -186,7 +186,7 @@ impl Acceptor {
     /// Whether its Core clients are told no address before their login.
     fn hides_topology(&self) -> bool {
         let written = self.options.params.get("coreConnectionSecurityEnabled");
-        self.context.is_secured && written.is_none_or(|it| it != "false")
+        self.context.is_secured && written.is_none_or(|it| !it.eq_ignore_ascii_case("false"))
     }
 
     fn needs_relay(&self, request: FirstRequest, host: IpAddr, topology: &Topology) -> bool {
