@@ -68,6 +68,8 @@ pub(crate) struct Chosen {
     addresses: SmallVec<[AddressId; 2]>,
     /// The cluster has accepted the message earlier, so a full address pages it.
     pub is_moved: bool,
+    /// Those of the queues, sorted, on which a mirror's source has acknowledged the message already. Only further mirrors hear of them.
+    pub settled: Option<Box<[QueueId]>>,
 }
 
 impl Chosen {
@@ -98,6 +100,13 @@ impl Chosen {
             .retain(|address| left.clone().any(|it| it.address_id() == *address));
     }
 
+    #[inline]
+    pub fn leave_out_settled(&mut self, queues: &Queues) {
+        if let Some(settled) = self.settled.take() {
+            self.remove(&settled, queues);
+        }
+    }
+
     /// Replaces the queues of arriving MQTT sessions by their staging queues, which have the same addresses.
     #[inline]
     pub fn stage(&mut self, cx: &Context) {
@@ -111,7 +120,7 @@ impl Chosen {
 
     /// Whether no queue was selected.
     pub fn is_empty(&self) -> bool {
-        self.addresses.is_empty()
+        self.logged.is_empty() && self.volatile.is_empty()
     }
 
     /// Moves the queues of paging addresses out of `chosen`, and allocates a place in a page for each such address.
@@ -249,36 +258,6 @@ impl Routed {
         for copy in copies {
             copy.enqueue(cx, pages, None, turn);
         }
-    }
-
-    /// The message for its original address with its new id, even if it was dead-lettered instead.
-    pub fn original(&self, mut sent: Arc<Message>) -> Arc<Message> {
-        if sent.address == self.message.address {
-            return self.message.clone();
-        }
-        Arc::make_mut(&mut sent).id = self.message.id;
-        sent
-    }
-
-    /// The dead-lettered copy of a message that has reached no queue, with the original's duplicate id and history entry.
-    pub fn replaced_by(mut self, mut dead: Self) -> Self {
-        dead.duplicate = self.duplicate.take();
-        if self.has_history() {
-            dead.diverted.push(self);
-        }
-        dead
-    }
-
-    /// Whether it or a copy has an offset in a history. Its records must then be committed, or the history would have a gap.
-    pub fn has_history(&self) -> bool {
-        self.history.is_some() || self.diverted.iter().any(Self::has_history)
-    }
-
-    /// Whether any queue takes it.
-    pub fn reaches_a_queue(&self) -> bool {
-        let has_own =
-            !(self.logged.is_empty() && self.volatile.is_empty() && self.paged.is_empty());
-        has_own || self.diverted.iter().any(Self::reaches_a_queue)
     }
 
     fn routes(&self, queues: &[QueueId]) -> SmallVec<[Route; 1]> {

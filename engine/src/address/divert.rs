@@ -4,7 +4,6 @@
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
-use hind_model::id::AddressId;
 use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::selector::Selector;
@@ -36,11 +35,6 @@ impl Divert {
 pub struct Diverts {
     by_name: OrderedMap<Arc<str>, Arc<Divert>>,
     by_address: AddressTree<Vec<Arc<Divert>>>,
-    /// The diverts that the message being routed has passed through. `copies` counts its copies.
-    pub(crate) path: Vec<Arc<str>>,
-    pub(crate) copies: usize,
-    /// The addresses to whose queues that message has been routed.
-    pub(crate) passed: Vec<AddressId>,
     /// The round-robin position among diverts that share a routing name.
     pub(crate) next: usize,
     /// Rises with each change.
@@ -52,9 +46,6 @@ impl Diverts {
         Self {
             by_name: OrderedMap::new(),
             by_address: AddressTree::new(syntax),
-            path: Vec::new(),
-            copies: 0,
-            passed: Vec::new(),
             next: 0,
             generation: 0,
         }

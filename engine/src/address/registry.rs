@@ -72,6 +72,34 @@ pub struct Address {
 }
 
 impl Address {
+    pub(crate) fn new(record: AddressRecord, settings: Arc<AddressSettings>) -> Self {
+        Self {
+            record,
+            configured: false,
+            paused: false,
+            shut: false,
+            internal: false,
+            queues: Vec::new(),
+            settings,
+            routed: 0,
+            unrouted: 0,
+            last_unrouted: None,
+            dropped: 0,
+            dropped_expired: 0,
+            dropped_dead: 0,
+            incidents: Incidents::default(),
+            next_anycast: 0,
+            unused_since: None,
+            reach: None,
+            memory: Ledger::default(),
+            large_bytes: 0,
+            holders: None,
+            paging: Paging::default(),
+            history: HistoryLink::Unknown,
+            blocked: RateLimitedCondition::default(),
+        }
+    }
+
     /// Whether an operator has paused the address.
     pub fn is_paused(&self) -> bool {
         self.record.paused || self.paused
@@ -201,32 +229,7 @@ impl Addresses {
         self.names += record.name.len() as u64;
         self.by_name.insert(record.name.clone(), id);
         let settings = settings(&record.name);
-        let address = Address {
-            record,
-            configured: false,
-            paused: false,
-            shut: false,
-            internal: false,
-            queues: Vec::new(),
-            settings,
-            routed: 0,
-            unrouted: 0,
-            last_unrouted: None,
-            dropped: 0,
-            dropped_expired: 0,
-            dropped_dead: 0,
-            incidents: Incidents::default(),
-            next_anycast: 0,
-            unused_since: None,
-            reach: None,
-            memory: Ledger::default(),
-            large_bytes: 0,
-            holders: None,
-            paging: Paging::default(),
-            history: HistoryLink::Unknown,
-            blocked: RateLimitedCondition::default(),
-        };
-        self.by_id.insert(id, address);
+        self.by_id.insert(id, Address::new(record, settings));
     }
 
     pub(crate) fn remove(&mut self, id: AddressId) {
@@ -328,6 +331,13 @@ impl Addresses {
             address.reach = Some((self.wildcard_changes, reach.clone()));
         }
         reach
+    }
+
+    /// What [`Self::reach`] has last returned, if that still holds.
+    #[inline]
+    pub(crate) fn cached_reach(&self, id: AddressId) -> Option<&[QueueId]> {
+        let (as_of, reach) = self.by_id.get(id)?.reach.as_ref()?;
+        (*as_of == self.wildcard_changes).then_some(reach)
     }
 
     fn changed(&mut self, id: AddressId) {

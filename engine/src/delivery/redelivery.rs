@@ -15,7 +15,6 @@ use crate::context::Context;
 use crate::incident::{DeadReason, Incident, REDELIVERIES};
 use crate::notice::Notice;
 use crate::queue_operation::remove::{remove_message, remove_messages};
-use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{Cause, copy_of, dead_copy_of, undelivered_settings};
@@ -225,7 +224,7 @@ fn move_undelivered(
     let origins = router.cluster.origins(queue, &original);
     let is_mirrored = router.cx.mirrors.is_on() && router.cx.is_mirrored(queue);
     let target = router.undelivered_target(&settings, &original, &from_address, cause, turn);
-    let (mut unit, mut copies) = (Unit::new(), Vec::new());
+    let (mut unit, mut copies, mut is_copied) = (Unit::new(), Vec::new(), false);
     for (origin, (target, name)) in origins.iter().zip(target.iter().cycle()) {
         let mut copy = undelivered_copy(&original, origin.as_deref(), reason, detail, wall);
         if cause == Cause::Expired {
@@ -233,7 +232,9 @@ fn move_undelivered(
             router.cx.keep_identity(&original, &mut copy);
             router.cx.mirrors.expiring = is_mirrored.then(|| from_address.clone());
         }
-        copies.push(router.route_copy(copy, *target, name.clone(), turn));
+        let plan = router.plan_undelivered(copy, *target, name.clone(), turn);
+        is_copied |= plan.first.has_destination();
+        copies.push(router.place(plan, turn));
         router.cx.mirrors.expiring = None;
     }
     copies.iter().for_each(|it| it.records(&mut unit));
@@ -249,7 +250,6 @@ fn move_undelivered(
     }
     remove_message(router.cx, queue_id, message, why, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
-    let is_copied = copies.iter().any(Routed::reaches_a_queue);
     for routed in copies {
         routed.enqueue(router.cx, router.pages, from, turn);
     }

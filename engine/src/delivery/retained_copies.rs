@@ -10,6 +10,8 @@ use hind_model::ordered::OrderedMap;
 use super::Consumers;
 use crate::address::wildcard::Cursor;
 use crate::routed::Routed;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::routing::{Router, Target};
 use crate::state::State;
 use crate::storage::record::Record;
@@ -162,7 +164,7 @@ fn copy_for(
         address: queue.address_id(),
         queue: Some(id),
     };
-    Some(router.route_to(copy.into(), target, None, None, turn))
+    Some(router.route(copy.into(), Arrival::of(target, Origin::Broker), turn))
 }
 
 /// The retained message with this id, unless it has expired.

@@ -21,8 +21,10 @@ use crate::management::{Close, Executed};
 use crate::routing::address_stamps::stamp_sent;
 use crate::routing::cluster::groups::{Admission, await_decision};
 use crate::routing::fan_out::wide_reach;
+use crate::routing::forwarded;
+use crate::routing::place::note_unrouted;
+use crate::routing::send::Sender;
 use crate::routing::target::is_management_request;
-use crate::routing::{forwarded, note_unrouted};
 use crate::turn::{Turn, Unit};
 
 impl Engine {
@@ -109,14 +111,7 @@ impl Engine {
             && let Some(address) = self.cx.state.addresses.id(name)
         {
             if ticket.is_none() {
-                note_unrouted(
-                    &mut self.cx.state,
-                    &self.cx.settings,
-                    address,
-                    routing,
-                    false,
-                    turn,
-                );
+                note_unrouted(&mut self.cx, address, routing, false, turn);
             } else if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.last_unrouted = Some((turn.now.wall, routing));
             }
@@ -231,9 +226,13 @@ impl Engine {
         }
         let (router, transactions) = (&mut router!(self), &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {
-            (None, false) => {
-                router.send_with(&mut self.flow, from, session, send, Unit::new(), turn)
-            }
+            (None, false) => router.send_with(
+                &mut self.flow,
+                Sender::client(from, session),
+                send,
+                Unit::new(),
+                turn,
+            ),
             (None, true) => forwarded::receive(router, &mut self.flow, from, session, send, turn),
             (Some(_), false) => {
                 transactions.send_in_transaction(router, &mut self.flow, from, session, send, turn)

@@ -70,6 +70,7 @@ use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
 use crate::routing::deploy::Deployment;
+use crate::routing::send::Sender;
 use crate::settings::ClusteredSettings;
 use crate::site::Sites;
 use crate::transaction::Transactions;
@@ -464,8 +465,13 @@ fn send_reply(
     };
     // Flow control is bypassed: the operator may be about to free space, and must not be blocked by the lack of it.
     let target = router.locate(from, session, &reply, turn)?;
-    router.accept(from, session, reply, target, Unit::new(), turn);
-    Ok(())
+    router.accept(
+        Sender::client(from, session),
+        reply,
+        target,
+        Unit::new(),
+        turn,
+    )
 }
 
 /// Parses a filter parameter; `None` if it is blank.

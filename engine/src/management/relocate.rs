@@ -8,7 +8,7 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
@@ -21,6 +21,8 @@ use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;
 use crate::routed::{Routed, duplicate_id, route_onto};
 use crate::routing::cluster::remote_address::reaches_remote_queues;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::routing::undelivered::{Cause, copy_of, undelivered_settings};
 use crate::routing::{Router, Target};
 use crate::state::State;
@@ -49,7 +51,7 @@ impl Subject {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let copy = copy_with_origin(router, self, turn.now.wall);
-        let routed = route_to_queue(router, flow, copy, to, None, turn)?;
+        let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
         let departure = Some(Departure::Acknowledged);
         Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
     }
@@ -78,7 +80,7 @@ impl Subject {
                 ..message.clone()
             })
         });
-        let routed = route_to_queue(router, flow, copy, to, None, turn)?;
+        let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
         Ok(self.put_copy(router.cx, router.pages, routed, None, turn))
     }
 
@@ -105,9 +107,13 @@ impl Subject {
             // As in Artemis, the address then routes it anew, with its diverts, its queues' filters and load balancing.
             Some(copy) if is_named_as_address => {
                 let copy = Message { address, ..copy };
-                route_if_admitted(router, flow, copy, address_id, routing, turn)?
+                let arrival = Arrival {
+                    routing,
+                    ..Arrival::of(Target::address(address_id), Origin::Retry)
+                };
+                route_if_admitted(router, flow, copy, arrival, turn)?
             }
-            copy => route_to_queue(router, flow, copy, queue, Some(address), turn)?,
+            copy => self.route_to_queue(router, flow, copy, (queue, Some(address)), turn)?,
         };
         let departure = Some(Departure::Acknowledged);
         Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
@@ -208,7 +214,36 @@ impl Subject {
         }
     }
 
-    /// Stores the copy and, with a `departure`, removes the original. The original stays if no queue takes the copy.
+    /// Routes a copy to exactly one queue. `retried` is the address of a message that returns there.
+    fn route_to_queue(
+        self,
+        router: &mut Router<'_>,
+        flow: &FlowControl,
+        copy: Option<Message>,
+        (to, retried): (QueueId, Option<Arc<str>>),
+        turn: &mut Turn<'_>,
+    ) -> Result<Option<Routed>, Refusal> {
+        let queues = &router.cx.state.queues;
+        let (Some(mut copy), Some(queue)) = (copy, queues.get(to).filter(|it| it.is_open())) else {
+            return Ok(None);
+        };
+        let is_sibling = queues
+            .get(self.queue)
+            .is_some_and(|it| it.address_id() == queue.address_id());
+        let origin = if retried.is_some() || is_sibling {
+            Origin::Retry
+        } else {
+            Origin::Moved
+        };
+        let mut named = copy.properties.without(&[]);
+        named.push(properties::ROUTE_TO, Value::Bytes(&to.0.to_be_bytes()));
+        copy.properties = named.finish();
+        copy.address = retried.unwrap_or_else(|| queue.address_name().clone());
+        let arrival = Arrival::of(Target::address(queue.address_id()), origin);
+        route_if_admitted(router, flow, copy, arrival, turn)
+    }
+
+    /// Stores the copy, if there is one, and with a `departure` removes the original.
     fn put_copy(
         self,
         cx: &mut Context,
@@ -217,17 +252,17 @@ impl Subject {
         departure: Option<Departure>,
         turn: &mut Turn<'_>,
     ) -> bool {
-        let Some(routed) = routed.filter(|it| it.reaches_a_queue() || it.has_history()) else {
+        let Some(routed) = routed else {
             return false;
         };
-        let (mut unit, is_queued) = (Unit::new(), routed.reaches_a_queue());
+        let mut unit = Unit::new();
         routed.records(&mut unit);
-        if let Some(why) = departure.filter(|_| is_queued) {
+        if let Some(why) = departure {
             remove_message(cx, self.queue, self.message, why, &mut unit, turn);
         }
         cx.commit(Some(self.from), &unit, true, turn);
         routed.enqueue(cx, pages, Some(self.from), turn);
-        is_queued
+        true
     }
 }
 
@@ -302,48 +337,20 @@ fn copy_with_origin(router: &Router<'_>, subject: Subject, wall: u64) -> Option<
     Some(copy)
 }
 
-/// Routes a copy to exactly one queue, with that queue's address unless another is given.
-fn route_to_queue(
-    router: &mut Router<'_>,
-    flow: &FlowControl,
-    copy: Option<Message>,
-    to: QueueId,
-    address: Option<Arc<str>>,
-    turn: &mut Turn<'_>,
-) -> Result<Option<Routed>, Refusal> {
-    let queue = router
-        .cx
-        .state
-        .queues
-        .get(to)
-        .filter(|queue| queue.is_open());
-    let (Some(mut copy), Some(queue)) = (copy, queue) else {
-        return Ok(None);
-    };
-    let mut named = copy.properties.without(&[]);
-    named.push(properties::ROUTE_TO, Value::Bytes(&to.0.to_be_bytes()));
-    copy.properties = named.finish();
-    copy.address = address.unwrap_or_else(|| queue.address_name().clone());
-    route_if_admitted(router, flow, copy, queue.address_id(), None, turn)
-}
-
-/// `None` if the address is full and would drop the copy.
+/// `None` if the address is full and would drop the copy, or nothing would take it.
 fn route_if_admitted(
     router: &mut Router<'_>,
     flow: &FlowControl,
     copy: Message,
-    address: AddressId,
-    routing: Option<RoutingType>,
+    arrival: Arrival,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    let (cx, pages) = (&*router.cx, &*router.pages);
+    let (cx, pages, address) = (&*router.cx, &*router.pages, arrival.target.address);
     if let Some(refusal) = flow.refuses_at_once(cx, pages, address) {
         return Err(refusal);
     }
-    let target = Target {
-        address,
-        queue: None,
-    };
-    let is_admitted = !drops(cx, pages, address);
-    Ok(is_admitted.then(|| router.route_relocated(copy, target, routing, turn)))
+    let plan = (!drops(cx, pages, address)).then(|| router.plan(copy.into(), arrival, turn));
+    Ok(plan
+        .filter(|it| it.first.has_destination())
+        .map(|it| router.place(it, turn)))
 }

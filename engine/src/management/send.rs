@@ -17,6 +17,7 @@ use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
 use crate::routing::address_stamps::stamp_sent;
+use crate::routing::send::Sender;
 use crate::session::{Client, Session};
 use crate::turn::Unit;
 
@@ -90,7 +91,13 @@ impl Call<'_, '_> {
             return Err(Refusal::AddressFull(address.into()).into());
         }
         let id = router.cx.last_id().0 + 1;
-        router.send_with(self.flow, from, session, send, Unit::new(), self.turn)?;
+        router.send_with(
+            self.flow,
+            Sender::client(from, session),
+            send,
+            Unit::new(),
+            self.turn,
+        )?;
         Ok(id.to_string().into())
     }
 }

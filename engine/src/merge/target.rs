@@ -16,9 +16,12 @@ use crate::context::Context;
 use crate::queue::Place;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
-use crate::routed::{address_of, is_duplicate, route_onto};
+use crate::routed::{address_of, is_duplicate};
 use crate::routing::Router;
+use crate::routing::Target;
 use crate::routing::bindings::NewQueue;
+use crate::routing::origin::Origin;
+use crate::routing::plan::{Arrival, InHistory};
 use crate::routing::retain::retain;
 use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::state::State;
@@ -201,12 +204,17 @@ impl MergeTarget {
         replace_body(&mut message.body, body);
         let scheduled = routes.iter().map(|route| route.scheduled).max();
         let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
-        let mut routed = route_onto(router.cx, message, &queues, scheduled.unwrap_or(0), turn);
-        let address = history_address(&router.cx.state, &routed.message, (&queues, is_paged));
-        if let Some(address) = address.filter(|_| !self.parks) {
-            routed.history =
-                (router.pages).history_place(router.cx, address, &routed.message, turn);
+        let state = &router.cx.state;
+        let recorded =
+            history_address(state, &message, (&queues, is_paged)).filter(|_| !self.parks);
+        let address = recorded.or_else(|| Some(state.queues.get(queues[0])?.address_id()));
+        let arrival = Arrival::of(Target::address(address.unwrap_or_default()), Origin::Merge);
+        let mut plan = router.plan_onto(message.into(), arrival, Some(&queues), turn);
+        plan.first.scheduled = scheduled.unwrap_or(0);
+        if recorded.is_none() {
+            plan.first.history = InHistory::No;
         }
+        let routed = router.place(plan, turn);
         routed.records(&mut unit);
         let tried = routes.iter().filter(|route| route.count > 0);
         unit.extend(tried.map(|route| Record::DeliveryCount {

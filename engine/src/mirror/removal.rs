@@ -291,7 +291,7 @@ impl Removals {
     }
 }
 
-/// Takes from `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has
+/// Marks in `chosen` the queues on which the message was acknowledged before it arrived, and returns them. One that has
 /// expired stays, and expires here.
 pub(super) fn take_early(
     cx: &Context,
@@ -319,10 +319,7 @@ pub(super) fn take_early(
         }
     }
     early.sort_unstable_by_key(|(queue, _)| *queue);
-    chosen.remove(
-        &Vec::from_iter(early.iter().map(|(queue, _)| *queue)),
-        &cx.state.queues,
-    );
+    chosen.settled = Some(early.iter().map(|(queue, _)| *queue).collect());
     early
 }
 

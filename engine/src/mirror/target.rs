@@ -8,7 +8,7 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
-use hind_model::id::{AddressId, ConnectionId, MessageId};
+use hind_model::id::{AddressId, ConnectionId};
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
@@ -20,12 +20,14 @@ use crate::context::Context;
 use crate::context::own_address::is_announced;
 use crate::context::site_watch::Subject;
 use crate::management::QueueConfiguration;
+use crate::paging::history::history_settings;
 use crate::queue::Queue;
-use crate::routed::Chosen;
+use crate::routing::Target;
 use crate::routing::auto_delete::is_auto_delete;
 use crate::routing::bindings::{NewQueue, check_new_binding};
-use crate::routing::mirror::choose_locally;
-use crate::routing::note_unrouted;
+use crate::routing::named::Named;
+use crate::routing::origin::Origin;
+use crate::routing::plan::{Arrival, is_read_as_stream};
 use crate::turn::Turn;
 
 impl Applied<'_> {
@@ -46,57 +48,48 @@ impl Applied<'_> {
             self.router.cx.wait_for_everything(from, turn);
             return Ok(());
         };
-        let address = self.address_for(name, turn)?;
+        let Some(address) = self.address_for(name, turn)? else {
+            self.router
+                .cx
+                .commit(Some(from), &unit, message.durable, turn);
+            return Ok(());
+        };
         let identity = MirrorId {
             origin: event.origin,
             id: event.id,
         };
-        let known = address
-            .and_then(|id| self.router.cx.state.addresses.get(id))
+        let known = self
+            .router
+            .cx
+            .state
+            .addresses
+            .get(address)
             .map(|it| &it.record.name);
         message.address = known
             .filter(|it| ***it == *event.address)
             .map_or_else(|| event.address.into(), Arc::clone);
         message.properties = identity.on(&message.properties.without_forwarding_headers());
-        message.id = MessageId(self.router.cx.new_id(turn));
-        let (mut chosen, is_exact) = self.choose(event, (&message, address), turn.now.wall);
-        let mut events = Vec::new();
-        if let Some(address) = address {
-            if chosen.is_empty() {
-                let cx = &mut *self.router.cx;
-                note_unrouted(
-                    &mut cx.state,
-                    &cx.settings,
-                    address,
-                    None,
-                    message.published.is_some(),
-                    turn,
-                );
-            } else if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
-                address.routed += 1;
-            }
-            if self.router.cx.mirrors.is_on() {
-                self.router.cx.for_mirrors().mirror_message(
-                    self.router.pages,
-                    (&message, address),
-                    (&chosen, is_exact),
-                    Some(from),
-                    &mut events,
-                    turn,
-                );
-            }
+        let (named, routing) = (self.named_queues(event), self.routing_of(&message, address));
+        let arrival = Arrival {
+            target: Target::address(address),
+            routing,
+            from: Some(from),
+            origin: Origin::Mirror,
+        };
+        let mut plan = self
+            .router
+            .plan_onto(message.into(), arrival, named.as_deref(), turn);
+        let early = take_early(self.router.cx, identity, &mut plan.first.queues, &mut unit);
+        let routed = self.router.place(plan, turn);
+        for (queue, why) in early {
+            self.router.cx.for_mirrors().mirror_removal_of(
+                queue,
+                &routed.message,
+                why,
+                &mut unit,
+                turn,
+            );
         }
-        for (queue, why) in take_early(self.router.cx, identity, &mut chosen, &mut unit) {
-            self.router
-                .cx
-                .for_mirrors()
-                .mirror_removal_of(queue, &message, why, &mut unit, turn);
-        }
-        let (cx, pages) = (&mut *self.router.cx, &mut *self.router.pages);
-        let mut routed = cx
-            .for_mirrors()
-            .place_mirrored(message, chosen, events, turn);
-        routed.history = address.and_then(|it| pages.history_place(cx, it, &routed.message, turn));
         routed.records(&mut unit);
         self.router
             .cx
@@ -111,14 +104,16 @@ impl Applied<'_> {
         Ok(())
     }
 
-    /// The address of a message. A missing one is created for the queues of wildcard addresses.
+    /// The address of a message. A missing one is created for the queues of wildcard addresses, or for its stream.
     fn address_for(
         &mut self,
         name: &str,
         turn: &mut Turn<'_>,
     ) -> Result<Option<AddressId>, Refusal> {
-        let addresses = &self.router.cx.state.addresses;
-        if addresses.id(name).is_none() && addresses.has_queues_for(name) {
+        let (cx, addresses) = (&*self.router.cx, &self.router.cx.state.addresses);
+        let is_stream =
+            || history_settings(&cx.settings, name).enabled && is_read_as_stream(cx, name);
+        if addresses.id(name).is_none() && (addresses.has_queues_for(name) || is_stream()) {
             check_new_binding(self.router.cx, name)?;
             self.router
                 .ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn);
@@ -126,36 +121,35 @@ impl Applied<'_> {
         Ok(self.router.cx.state.addresses.id(name))
     }
 
-    /// The queues of a message, and whether the event has named them.
-    fn choose(
-        &mut self,
-        event: &MirrorEvent<'_>,
-        (message, address): (&Message, Option<AddressId>),
-        wall: u64,
-    ) -> (Chosen, bool) {
+    /// The mirrored queues that an event names; `None` if it leaves the choice to the address.
+    fn named_queues(&mut self, event: &MirrorEvent<'_>) -> Option<Named> {
         let (name, qualified) = split_fqqn(event.address);
-        let named = match event.queues.is_empty() {
+        let names = match event.queues.is_empty() {
             true => qualified.as_slice(),
             false => &event.queues,
         };
-        if let Some(address) = address.filter(|_| named.is_empty()) {
-            return (
-                choose_locally(&mut self.router, message, address, wall),
-                false,
-            );
-        }
-        self.router.cx.state.work.spend_each(named.len());
-        let (cx, mut chosen) = (&*self.router.cx, Chosen::default());
-        let mut queues = Vec::from_iter(named.iter().filter_map(|it| cx.state.queues.named(it)));
-        queues.sort_unstable_by_key(|it| it.id());
-        queues.dedup_by_key(|it| it.id());
-        for queue in queues.into_iter().filter(|it| cx.is_mirrored(it)) {
-            let of = queue.address_name();
-            if **of == *name || cx.settings.wildcard.matches(of, name) {
-                chosen.add(queue, message);
-            }
-        }
-        (chosen, true)
+        self.router.cx.state.work.spend_each(names.len());
+        let cx = &*self.router.cx;
+        let queues = names.iter().filter_map(|it| cx.state.queues.named(it));
+        let queues = queues.filter(|it| {
+            let of = it.address_name();
+            cx.is_mirrored(it) && (**of == *name || cx.settings.wildcard.matches(of, name))
+        });
+        let mut ids = Named::from_iter(queues.map(Queue::id));
+        ids.sort_unstable();
+        ids.dedup();
+        (!names.is_empty()).then_some(ids)
+    }
+
+    /// The routing type that the producer has asked for, if the address has both.
+    fn routing_of(&self, message: &Message, address: AddressId) -> Option<RoutingType> {
+        let record = &self.router.cx.state.addresses.get(address)?.record;
+        let asked = (record.anycast && record.multicast).then(|| message.asked_routing())??;
+        Some(if asked == 0 {
+            RoutingType::Multicast
+        } else {
+            RoutingType::Anycast
+        })
     }
 
     /// Creates or deletes an address or a queue.

@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::routing::Router;
 use crate::routing::address_stamps::stamp_will;
+use crate::routing::send::Sender;
 use crate::session::Session;
 use crate::storage::record::{Record, SignedWill};
 use crate::turn::{Turn, Unit};
@@ -84,7 +85,7 @@ fn execute_will(
     let session = Session::new(signed.identity.clone(), Some(client_id));
     router.cluster.mqtt.will_made_at = Some(will.message.timestamp);
     let sent = router.on_behalf(session, |router, from, session| {
-        router.send_with(flow, from, session, send, unit, turn)
+        router.send_with(flow, Sender::client(from, session), send, unit, turn)
     });
     router.cluster.mqtt.will_made_at = None;
     if sent.is_err() {

@@ -13,6 +13,7 @@ use super::PageStore;
 use super::store::make_visible;
 use crate::address::histories::{History, HistoryLink, OpenPage};
 use crate::address::pages::Stage;
+use crate::address::registry::Address;
 use crate::context::Context;
 use crate::gate::Held;
 use crate::notice::history::HistoryEvent;
@@ -65,6 +66,22 @@ impl PageStore {
     /// Sets whether the other broker of the pair was of an older release when it was last in sync.
     pub(crate) fn set_pair_level(&mut self, level: Level) {
         self.appends.is_peer_older = level < Level::THIRD;
+    }
+
+    /// Whether a durable message of this address is certain to get a place in a history.
+    pub(crate) fn is_sure_of_history(&self, cx: &Context, address: &Address) -> bool {
+        let (name, state) = (&address.record.name, &cx.state);
+        match address.history {
+            HistoryLink::On(_) => true,
+            HistoryLink::Off => false,
+            HistoryLink::Unknown => {
+                let may_be_created =
+                    !self.appends.is_peer_older && state.histories.weight() < WEIGHT_MAX;
+                !state.is_temporary_destination(name)
+                    && history_settings(&state.settings(), name).enabled
+                    && (may_be_created || state.histories.named(name).is_some())
+            }
+        }
     }
 
     /// Assigns the next offset of an address's history to a message, if it belongs there. The caller must commit the entry.

@@ -72,15 +72,18 @@ impl Queue {
         }
     }
 
-    /// Counts what the filter did with a message that is really routed, and returns whether the queue takes it.
+    /// Whether its filter has matched a message with this exclusion; `None` if no filter was evaluated.
     #[inline]
-    pub(crate) fn count_admission(&mut self, exclusion: Option<Exclusion>, wall: u64) -> bool {
+    pub(crate) fn filter_result(&self, exclusion: Option<Exclusion>) -> Option<bool> {
         match exclusion {
-            None if self.filter.is_some() => self.incidents.add_filtered(true, wall),
-            Some(Exclusion::Filter) => self.incidents.add_filtered(false, wall),
-            _ => {}
+            None => self.filter.is_some().then_some(true),
+            Some(exclusion) => (exclusion == Exclusion::Filter).then_some(false),
         }
-        exclusion.is_none()
+    }
+
+    /// Counts the result of its filter for a routed message.
+    pub(crate) fn count_filtered(&mut self, has_matched: bool, wall: u64) {
+        self.incidents.add_filtered(has_matched, wall);
     }
 
     /// Whether it is enabled, and is not a `purge-on-no-consumers` queue without consumers.

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::{Event, Refusal};
@@ -11,14 +10,12 @@ use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
 use super::Router;
-use super::cluster::remote_address::remote_temporary;
 use super::delete_address::AddressDeletions;
 use super::plugin_events::report_address;
 use crate::cluster::notification::BINDING_ADDED;
 use crate::context::Context;
 use crate::context::site_watch::Subject;
 use crate::retained::RESERVED;
-use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -40,34 +37,6 @@ pub(crate) struct NewQueue {
 }
 
 impl Router<'_> {
-    /// Like [`Self::address_for_use`], and also auto-creates the queue of an anycast address that has none.
-    pub(super) fn address_for_send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        name: &Arc<str>,
-        routing: Option<RoutingType>,
-        turn: &mut Turn<'_>,
-    ) -> Result<AddressId, Refusal> {
-        self.cluster.adopt_address(self.cx, name, turn);
-        let (id, routing) = self.address_for_use(from, session, name, routing, turn)?;
-        let has_queue = |id: &QueueId| {
-            let queue = self.cx.state.queues.get(*id);
-            queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
-        };
-        let address = self.cx.state.addresses.get(id);
-        let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
-        let lacks_queue = routing == RoutingType::Anycast && !address.queues.iter().any(has_queue);
-        if lacks_queue
-            && address.settings.auto_create_queues
-            && self.cx.state.queues.named(name).is_none()
-            && remote_temporary(self.cluster, name).is_none()
-        {
-            self.auto_create_queue(from, session, name.clone(), (id, routing), "", turn)?;
-        }
-        Ok(id)
-    }
-
     /// Resolves an address and the routing type to use on it: the requested one, or else the address's own. Creates the
     /// address or adds the routing type if settings and permissions allow it.
     pub(crate) fn address_for_use(
@@ -78,39 +47,9 @@ impl Router<'_> {
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Result<(AddressId, RoutingType), Refusal> {
-        if let Some(address) = self.cx.state.addresses.named(name) {
-            let only_multicast = address.record.multicast && !address.record.anycast;
-            let own = if only_multicast {
-                RoutingType::Multicast
-            } else {
-                RoutingType::Anycast
-            };
-            let wanted = routing.unwrap_or(own);
-            if address.has(wanted) {
-                return Ok((address.record.id, wanted));
-            }
-            if !address.settings.auto_create_addresses {
-                return Err(Refusal::RoutingTypeMismatch(name.clone()));
-            }
-            self.cx
-                .authorize(from, session, Permission::CreateAddress, name)?;
-            return Ok((
-                self.ensure_address(Some(from), name, &[wanted], true, turn),
-                wanted,
-            ));
-        }
-        check_new_binding(self.cx, name)?;
-        let settings = State::merged_settings_of(&self.cx.settings, name);
-        if !settings.auto_create_addresses {
-            return Err(Refusal::AddressMissing(name.clone()));
-        }
-        self.cx
-            .authorize(from, session, Permission::CreateAddress, name)?;
-        let wanted = routing.unwrap_or(settings.default_address_routing_type);
-        Ok((
-            self.ensure_address(Some(from), name, &[wanted], true, turn),
-            wanted,
-        ))
+        self.decide_for((from, session), turn, |view| {
+            view.address_for_use(name, routing)
+        })
     }
 
     /// Creates an address with these routing types, or adds them to the existing one.
@@ -159,8 +98,7 @@ impl Router<'_> {
         id
     }
 
-    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue is a subscription
-    /// and gets `filter`; a new anycast queue keeps what its first consumer does not select for the others.
+    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue gets `filter`.
     pub(crate) fn queue_by_fqqn(
         &mut self,
         from: ConnectionId,
@@ -170,23 +108,9 @@ impl Router<'_> {
         filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        let (address, queue) = split_fqqn(fqqn);
-        let queue = queue.unwrap_or(address);
-        if let Some(existing) = self.cx.state.queues.named(queue) {
-            if **existing.address_name() != *address {
-                return Err(Refusal::QueueMissing(fqqn.into()));
-            }
-            return Ok(existing.id());
-        }
-        if !self.cx.settings_for(address).auto_create_queues {
-            return Err(Refusal::QueueMissing(queue.into()));
-        }
-        let (id, routing) = self.address_for_use(from, session, &address.into(), routing, turn)?;
-        let filter = match routing {
-            RoutingType::Multicast => filter,
-            RoutingType::Anycast => "",
-        };
-        self.auto_create_queue(from, session, queue.into(), (id, routing), filter, turn)
+        self.decide_for((from, session), turn, |view| {
+            view.queue_by_fqqn(fqqn, routing, filter)
+        })
     }
 
     /// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.

@@ -19,7 +19,7 @@ use hind_model::message::Message;
 use hind_model::time::Now;
 use smallvec::IntoIter;
 
-use super::limit_expiration;
+use super::plan::limit_expiration;
 use super::stamp::stamp_with;
 use crate::context::Context;
 use crate::id_map::IdMap;
@@ -57,7 +57,7 @@ struct Matching {
 
 /// Which multicast queues take a message. Queues that it lacks, such as newer ones, are matched when the message is routed.
 #[derive(Debug)]
-pub(super) struct Matches {
+pub(crate) struct Matches {
     from: ConnectionId,
     address: Arc<str>,
     /// `None` for a queue that does not take the message.
@@ -133,7 +133,10 @@ impl FanOuts {
             };
             let publisher = || cx.clients.get(from)?.client_id();
             let exclusion = queue.exclusion(&job.stamped, job.send.routing, Some(from), publisher);
-            let found = queue.count_admission(exclusion, wall).then(|| Match {
+            if let Some(has_matched) = queue.filter_result(exclusion) {
+                queue.count_filtered(has_matched, wall);
+            }
+            let found = exclusion.is_none().then(|| Match {
                 address: queue.address_id(),
                 is_logged: queue.logs(&job.stamped),
             });
@@ -192,7 +195,7 @@ impl FanOuts {
 
 impl Matches {
     /// Adds the queues of `reach` that take the message to `chosen`, and returns those that were not matched.
-    pub(super) fn choose(&self, reach: &[QueueId], chosen: &mut Chosen) -> Arc<[QueueId]> {
+    pub(super) fn choose(&self, reach: &[QueueId], chosen: &mut Chosen) -> Vec<QueueId> {
         let mut unmatched = Vec::new();
         for queue in reach {
             match self.by_queue.get(*queue) {
@@ -201,7 +204,7 @@ impl Matches {
                 None => unmatched.push(*queue),
             }
         }
-        unmatched.into()
+        unmatched
     }
 }
 

@@ -18,12 +18,14 @@ use hind_model::message::properties::{
 use hind_model::message::{Message, PropertiesBuilder, Value};
 use hind_model::ordered::OrderedMap;
 
-use super::choose::takes;
 use super::cluster::relay::{relay, relayed_from};
 use super::named::{Named, ids_in, reaches};
+use super::origin::Origin;
+use super::plan::choose::takes;
+use super::send::Sender;
 use super::target::check_sender;
 use super::undelivered::{Cause, dead_copy_of};
-use super::{Router, Target, bridge_id, bridged};
+use super::{Router, Target, bridge_id};
 use crate::address::full_policy::Verdict;
 use crate::cluster::Cluster;
 use crate::context::Context;
@@ -65,23 +67,25 @@ pub(crate) fn receive(
     };
     let cx = &*router.cx;
     let has_name = |name| send.message.properties.get(name).is_some();
+    let mut sender = Sender::client(from, session);
     if !is_cluster_link(cx, from)
         && is_bridged(&send.message)
         && !has_name(ROUTE_TO)
         && !has_name(SCALE_DOWN_TO)
     {
-        bridged::check(router, &send)?;
+        check_routing_type(router, &send)?;
+        sender.origin = Origin::Link;
     }
     if !cx.acts_as_member(from, session) {
         restrict(&cx.state, &mut send.message, true);
-        return router.send_with(flow, from, session, send, unit, turn);
+        return router.send_with(flow, sender, send, unit, turn);
     }
     if let Some(source) = relayed_from(&cx.settings, &send.message) {
         relay(router, from, (&send.message, source), unit, turn);
         return Ok(());
     }
     let Some(named) = resolve(router, from, session, &mut send, turn) else {
-        return router.send_with(flow, from, session, send, unit, turn);
+        return router.send_with(flow, sender, send, unit, turn);
     };
     let address = match named {
         Resolved::Queues => address_of(router, &send.message, turn),
@@ -101,12 +105,25 @@ pub(crate) fn receive(
     }
     match flow.admit_message(router.cx, router.pages, from, &send.message, address, turn)? {
         Verdict::Drop => router.cx.commit(Some(from), &unit, true, turn),
-        Verdict::Accept => {
-            let queue = None;
-            router.accept(from, session, send, Target { address, queue }, unit, turn);
-        }
+        Verdict::Accept => router.accept(sender, send, Target::address(address), unit, turn)?,
     }
     Ok(())
+}
+
+/// Refuses a link's multicast message for an anycast address. It would add that routing type to the address, and reach no queue.
+fn check_routing_type(router: &Router<'_>, send: &Send) -> Result<(), Refusal> {
+    let address = router.cx.state.addresses.named(&send.message.address);
+    let anycast = address.filter(|it| it.record.anycast && !it.record.multicast);
+    let Some(address) = anycast.filter(|_| send.routing == Some(RoutingType::Multicast)) else {
+        return Ok(());
+    };
+    let (name, settings) = (&address.record.name, &address.settings);
+    let is_dead_lettered =
+        settings.send_to_dla_on_no_route && settings.dead_letter_address.is_some();
+    match is_dead_lettered || !router.own.diverts.of(name).is_empty() {
+        true => Ok(()),
+        false => Err(Refusal::RoutingTypeMismatch(Arc::clone(name))),
+    }
 }
 
 /// Prepares a message that [`has_headers`] for its transaction. No bridge sends in one, so its duplicate id is ignored.
@@ -309,9 +326,11 @@ fn substitute(
 /// The address of a message whose queues exist. It is missing if those are wildcard queues.
 fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -> AddressId {
     let name = split_fqqn(&message.address).0;
-    router.bound_address(name, turn).unwrap_or_else(|| {
-        router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn)
-    })
+    router
+        .decide(turn, |view| view.bound_address(name))
+        .unwrap_or_else(|| {
+            router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn)
+        })
 }
 
 /// Routes a message that has lost its queue to the dead-letter address, or else logs that it is dropped.
@@ -329,12 +348,12 @@ fn dead_letter(
     };
     let settings = router.cx.settings_for(name);
     let target = router.undelivered_target(&settings, &message, name, Cause::Dead, turn);
-    let routed = target.map(|(target, address)| {
+    let plan = target.map(|(target, address)| {
         let copy = dead_copy_of(&message, None, DeadReason::Unroutable, turn.now.wall);
-        router.route_copy(copy, target, address, turn)
+        router.plan_undelivered(copy, target, address, turn)
     });
     count_unrouted(&mut router.cx.state, &message, turn.now.wall);
-    let Some(routed) = routed.filter(|it| it.reaches_a_queue() || it.has_history()) else {
+    let Some(plan) = plan.filter(|it| it.first.has_destination()) else {
         router.cx.dropped.dead += 1;
         let last = router
             .cx
@@ -347,6 +366,7 @@ fn dead_letter(
         }
         return router.cx.commit(Some(from), &unit, true, turn);
     };
+    let routed = router.place(plan, turn);
     routed.records(&mut unit);
     router.cx.commit(Some(from), &unit, true, turn);
     routed.enqueue(router.cx, router.pages, Some(from), turn);

@@ -1,21 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The events that routing gives to mirrors, and the routing of a message that a mirror has brought.
+//! The events that routing gives to mirrors.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
-use super::cluster::balance::Sent;
-use super::cluster::forward::scheduled_time;
+use super::plan::{Hop, InHistory};
 use super::queue_json::to_json;
-use super::{Router, Target};
 use crate::context::Context;
 use crate::context::mirrors::MirrorWriter;
 use crate::context::site_watch::Subject;
@@ -23,36 +21,6 @@ use crate::paging::PageStore;
 use crate::routed::{Chosen, Routed};
 use crate::storage::record::{AddressRecord, Record};
 use crate::turn::{Turn, Unit};
-
-/// The queues that an address gives a mirrored message: local ones, without diverts.
-pub(crate) fn choose_locally(
-    router: &mut Router<'_>,
-    message: &Message,
-    address: AddressId,
-    wall: u64,
-) -> Chosen {
-    let of = router.cx.state.addresses.get(address);
-    let has_both_types = of.is_some_and(|it| it.record.anycast && it.record.multicast);
-    let asked = has_both_types.then(|| message.asked_routing()).flatten();
-    let sent = Sent {
-        message,
-        target: Target {
-            address,
-            queue: None,
-        },
-        routing: asked.map(|it| {
-            if it == 0 {
-                RoutingType::Multicast
-            } else {
-                RoutingType::Anycast
-            }
-        }),
-        from: None,
-        overflows: false,
-        is_judged: false,
-    };
-    router.choose(sent, None, wall)
-}
 
 /// The event for a message that has its id, and for these queues or, without any, for those of its address.
 pub(crate) fn send_event<'a>(
@@ -98,26 +66,25 @@ fn address_json(address: &AddressRecord) -> Json {
 }
 
 impl MirrorWriter<'_> {
-    /// Appends to `copies` the events of a message for these queues. With `is_exact`, the target could not derive the queues
-    /// from the address.
-    pub(crate) fn mirror_message(
+    /// Appends to `copies` the events of a message for its queues on this node, or for the stream of its address.
+    pub(super) fn mirror_message(
         &mut self,
         pages: &mut PageStore,
-        (message, address): (&Message, AddressId),
-        (chosen, is_exact): (&Chosen, bool),
-        from: Option<ConnectionId>,
+        hop: &Hop,
         copies: &mut Vec<Routed>,
         turn: &mut Turn<'_>,
     ) {
-        let cx = &mut *self.cx;
-        if chosen.is_empty() || !cx.is_mirrored_address(address) {
+        let (cx, message, chosen) = (&mut *self.cx, &*hop.message, &hop.queues);
+        let (address, from) = (hop.arrival.target.address, hop.arrival.from);
+        if chosen.is_empty() && hop.history != InHistory::Stream || !cx.is_mirrored_address(address)
+        {
             return;
         }
         cx.for_mirrors().release_events(pages, turn);
         // Which of several anycast queues gets a message depends on the site.
         let reach = cx.state.addresses.reach(address);
         let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
-        let is_exact = is_exact
+        let is_exact = hop.is_exact
             || reach.len() > 1
                 && reach
                     .iter()
@@ -136,7 +103,10 @@ impl MirrorWriter<'_> {
                 continue;
             }
             let mut queues = SmallVec::<[&str; 1]>::new();
-            if is_exact || source.backlog.is_some() || watch.expiring.is_some() {
+            // No backlog will bring a message that only a history has.
+            if !chosen.is_empty()
+                && (is_exact || source.backlog.is_some() || watch.expiring.is_some())
+            {
                 let all = chosen.logged.iter().chain(&chosen.volatile);
                 let all = all.filter_map(|id| cx.state.queues.get(*id));
                 let sent = all.filter(|it| {
@@ -156,29 +126,6 @@ impl MirrorWriter<'_> {
                 cx.mirrors.await_event(index, routed.message.id);
                 copies.push(routed);
             }
-        }
-    }
-
-    /// Places a mirrored message that has its id. Its source has accepted it, so a full address pages it.
-    pub(crate) fn place_mirrored(
-        &mut self,
-        message: Message,
-        mut chosen: Chosen,
-        diverted: Vec<Routed>,
-        turn: &mut Turn<'_>,
-    ) -> Routed {
-        let cx = &mut *self.cx;
-        chosen.is_moved = true;
-        chosen.stage(cx);
-        Routed {
-            paged: chosen.take_paged(cx, turn),
-            scheduled: scheduled_time(&message).unwrap_or(0),
-            message: Arc::new(message),
-            logged: chosen.logged,
-            volatile: chosen.volatile,
-            duplicate: None,
-            history: None,
-            diverted,
         }
     }
 

@@ -5,34 +5,15 @@
 //! The ids are trusted here: [`forwarded`](super::forwarded) has removed those that the sender may not name.
 
 use hind_model::address::name::split_fqqn;
-use hind_model::id::{AddressId, QueueId};
+use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::message::properties::{ROUTE_TO, Value, is_forwarding_header};
 use smallvec::SmallVec;
 
-use crate::context::Context;
-use crate::routed::Chosen;
 use crate::settings::ClusteredSettings;
 
 /// The queue ids in a [`ROUTE_TO`] property.
 pub(crate) type Named = SmallVec<[QueueId; 4]>;
-
-/// Selects the named queues that the address reaches. As in Artemis, their filters do not apply.
-pub(super) fn choose_named(
-    cx: &Context,
-    message: &Message,
-    address: AddressId,
-    named: &[QueueId],
-) -> Chosen {
-    let mut chosen = Chosen::default();
-    let queues = named.iter().filter_map(|id| cx.state.queues.get(*id));
-    for queue in queues {
-        if queue.address_id() == address || reaches(&cx.settings, message, queue.address_name()) {
-            chosen.add(queue, message);
-        }
-    }
-    chosen
-}
 
 /// Whether `address` is the message's, or a wildcard address that matches it.
 pub(super) fn reaches(settings: &ClusteredSettings, message: &Message, address: &str) -> bool {

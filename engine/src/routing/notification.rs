@@ -17,6 +17,8 @@ use crate::context::site_watch::Subject;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::turn::{Turn, Unit};
 
 /// The acceptor factory class by which management consoles recognise a TCP acceptor.
@@ -246,11 +248,11 @@ impl Router<'_> {
         message.priority = 0;
         message.timestamp = wall;
         message.properties = properties.finish();
-        let target = Target {
-            address,
-            queue: None,
-        };
-        let routed = self.route_to(message.into(), target, None, None, turn);
+        let routed = self.route(
+            message.into(),
+            Arrival::of(Target::address(address), Origin::Broker),
+            turn,
+        );
         let mut unit = Unit::new();
         routed.records(&mut unit);
         self.cx.commit(None, &unit, false, turn);

@@ -9,11 +9,11 @@ use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::message::{Message, Value, properties};
-use smallvec::{SmallVec, smallvec};
 
 use super::address_stamps::stamp_copy;
-use super::target::has_bindings;
-use super::{Purpose, Router};
+use super::origin::Origin;
+use super::plan::Arrival;
+use super::{Router, Target};
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::context::Context;
@@ -68,14 +68,7 @@ impl ReplayRoute {
         let (address, queue) = split_fqqn(name);
         let is_own = *address == *self.source;
         router.cluster.adopt_address(router.cx, name, turn);
-        let is_bound = |router: &Router<'_>| {
-            has_bindings(
-                &router.cx.state,
-                router.cluster,
-                &router.own.diverts,
-                address,
-            )
-        };
+        let is_bound = |router: &Router<'_>| router.view().has_bindings(address);
         let was_bound = is_bound(router);
         let routing = self.routing(router.cx, name, original, was_bound);
         if !was_bound && queue.is_none() && routing == Some(Multicast) {
@@ -100,14 +93,27 @@ impl ReplayRoute {
         if !was_bound && !is_bound(router) {
             return Err(no_queue(address));
         }
-        if let Some(full) = Self::full_address(router, target.address, &send.message) {
+        if let Some(full) = full_address(router, target, &send, turn) {
             return Ok(Replayed::Full(full));
         }
-        let routed = match is_own {
-            true => router.route_for(Purpose::Replay, send.message, target, routing, None, turn),
-            false => router.route(send.message, target, routing, None, turn),
+        // To another address, a replay is a send like any other.
+        let origin = if is_own {
+            Origin::Replay
+        } else {
+            Origin::Client
         };
-        let (mut unit, is_queued) = (Unit::new(), routed.reaches_a_queue());
+        let plan = router.plan(
+            send.message,
+            Arrival {
+                target,
+                routing,
+                from: None,
+                origin,
+            },
+            turn,
+        );
+        let (mut unit, is_queued) = (Unit::new(), plan.first.has_destination());
+        let routed = router.place(plan, turn);
         routed.records(&mut unit);
         router.cx.commit(None, &unit, true, turn);
         if router.cx.settings.audit.message {
@@ -143,29 +149,27 @@ impl ReplayRoute {
             None => asked.filter(|_| *address == *self.source).or(Some(Anycast)),
         }
     }
+}
 
-    /// The first full address among the target and those that the message would be diverted to.
-    fn full_address(
-        router: &Router<'_>,
-        target: AddressId,
-        message: &Message,
-    ) -> Option<AddressId> {
-        let addresses = &router.cx.state.addresses;
-        let (mut seen, mut next): (SmallVec<[_; 4]>, _) = (smallvec![target], 0);
-        while let Some(address) = seen.get(next).and_then(|id| addresses.get(*id)) {
-            if is_full(router.cx, router.pages, address) {
-                return Some(address.record.id);
-            }
-            for divert in router.own.diverts.applicable(&address.record.name, message) {
-                for name in &divert.deployment.forwarding {
-                    let id = addresses.id(split_fqqn(name).0);
-                    seen.extend(id.filter(|it| !seen.contains(it)));
-                }
-            }
-            next += 1;
-        }
-        None
-    }
+/// The first full address among the target and those that diverts forward the message to.
+fn full_address(
+    router: &mut Router<'_>,
+    target: Target,
+    send: &Send,
+    turn: &mut Turn<'_>,
+) -> Option<AddressId> {
+    let judges = router.decide(turn, |view| {
+        view.judges(&send.message, target, send.routing)
+    });
+    let mut all = std::iter::once(target.address).chain(judges.unwrap_or_default().forwarding);
+    all.find(|id| {
+        router
+            .cx
+            .state
+            .addresses
+            .get(*id)
+            .is_some_and(|it| is_full(router.cx, router.pages, it))
+    })
 }
 
 fn asked_routing(message: &Message) -> Option<RoutingType> {

@@ -17,7 +17,7 @@ use super::Router;
 use super::bindings::check_new_binding;
 use super::cluster::remote_address::remote_temporary;
 use super::delete_address::AddressDeletions;
-use super::target::{is_management_request, lacks_queue};
+use super::target::is_management_request;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::queue::Queue;
@@ -89,9 +89,7 @@ impl Router<'_> {
         }
         let target = self.target(from, session, &probe, turn)?;
         // Unlike a send, an attach is refused in spite of `send-to-dla-on-no-route`, as in Artemis.
-        if lacks_queue(&mut self.cx.state, self.cluster, target, routing)
-            && self.own.diverts.of(address).is_empty()
-        {
+        if self.view().lacks_queue(target, routing) && self.own.diverts.of(address).is_empty() {
             return Err(Refusal::AddressMissing(Arc::clone(address)));
         }
         Ok(())

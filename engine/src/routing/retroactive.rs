@@ -17,6 +17,8 @@ use super::{Router, Target};
 use crate::address::divert::{DivertDeployment, DivertRouting};
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::state::State;
 use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
@@ -213,9 +215,11 @@ impl Retroactive<'_, '_> {
                 continue;
             }
             let queue = Some(kept.queue);
-            let routed =
-                self.router
-                    .route_to(message.into(), Target { address, queue }, None, None, turn);
+            let routed = self.router.route(
+                message.into(),
+                Arrival::of(Target { address, queue }, Origin::Broker),
+                turn,
+            );
             let mut unit = Unit::new();
             routed.records(&mut unit);
             self.router.cx.commit(None, &unit, false, turn);

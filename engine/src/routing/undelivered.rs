@@ -5,18 +5,17 @@ use std::sync::Arc;
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::settings::AddressSettings;
-use hind_model::id::AddressId;
 use hind_model::message::properties::Value;
 use hind_model::message::{BrokerValue, Message, properties};
 
 use super::address_stamps::stamp_copy;
-use super::target::queue_target;
+use super::origin::Origin;
+use super::plan::{Arrival, Plan};
 use super::{Router, Target};
 use crate::context::Context;
 use crate::incident::DeadReason;
 use crate::queue::Queue;
 use crate::queue::tally::Departure;
-use crate::routed::Routed;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::turn::Turn;
 
@@ -28,11 +27,11 @@ pub(crate) enum Cause {
 }
 
 /// The settings of a dead-letter or expiry address and its auto-created queues.
-struct UndeliveredSettings<'a> {
+pub(super) struct UndeliveredSettings<'a> {
     address: Option<&'a str>,
-    auto_create: bool,
-    prefix: &'a str,
-    suffix: &'a str,
+    pub auto_create: bool,
+    pub prefix: &'a str,
+    pub suffix: &'a str,
 }
 
 impl Cause {
@@ -48,7 +47,7 @@ impl Cause {
         self.of(settings).address.filter(|name| !name.is_empty())
     }
 
-    fn of(self, settings: &AddressSettings) -> UndeliveredSettings<'_> {
+    pub(super) fn of(self, settings: &AddressSettings) -> UndeliveredSettings<'_> {
         match self {
             Self::Dead => UndeliveredSettings {
                 address: settings.dead_letter_address.as_deref(),
@@ -67,41 +66,20 @@ impl Cause {
 }
 
 impl Router<'_> {
-    /// Routes a message that reached no queue to the dead-letter address (`send-to-dla-on-no-route`).
-    pub(super) fn dead_letter_of(
-        &mut self,
-        message: &Message,
-        address: AddressId,
-        turn: &mut Turn<'_>,
-    ) -> Option<Routed> {
-        let of = self.cx.state.addresses.get(address)?;
-        let (settings, name) = (of.settings.clone(), of.record.name.clone());
-        if settings.dead_letter_address.as_deref() == Some(&*name) {
-            return None;
-        }
-        let (target, target_name) =
-            self.undelivered_target(&settings, message, &name, Cause::Dead, turn)?;
-        let copy = dead_copy_of(message, None, DeadReason::Unroutable, turn.now.wall);
-        Some(self.route_copy(copy, target, target_name, turn))
-    }
-
-    /// Routes a copy to the dead-letter or expiry address of that name, without a routing type.
-    pub(crate) fn route_copy(
+    /// Plans a copy for the dead-letter or expiry address of that name, without a routing type.
+    pub(crate) fn plan_undelivered(
         &mut self,
         mut copy: Message,
         target: Target,
         name: Arc<str>,
         turn: &mut Turn<'_>,
-    ) -> Routed {
+    ) -> Plan {
         let origin = std::mem::replace(&mut copy.address, name);
         stamp_copy(self.cx, &origin, None, &mut copy, turn.now.wall);
-        self.route_undelivered(copy, target, turn)
+        self.plan(copy.into(), Arrival::of(target, Origin::DeadLetter), turn)
     }
 
-    /// The dead-letter or expiry destination, an address or an FQQN, with its configured name.
-    ///
-    /// If the settings say so, its queue is created: the one that the FQQN names, else one for each address that messages
-    /// were sent to. (Artemis filters by the address of their queue, and so loses what came through a wildcard or an FQQN.)
+    /// The dead-letter or expiry destination with its configured name. Creates what the settings ask for.
     pub(crate) fn undelivered_target(
         &mut self,
         settings: &AddressSettings,
@@ -110,43 +88,15 @@ impl Router<'_> {
         cause: Cause,
         turn: &mut Turn<'_>,
     ) -> Option<(Target, Arc<str>)> {
-        let undelivered = cause.of(settings);
-        let name = undelivered.address.filter(|name| !name.is_empty())?;
-        let (address, queue) = split_fqqn(name);
-        let creates = undelivered.auto_create && name != from_address;
-        if let Some(queue) = queue {
-            if creates {
-                self.create_undelivered_queue(address, queue, "", turn);
-            }
-            return Some((queue_target(&self.cx.state, address, queue)?, name.into()));
-        }
-        if creates {
-            let sent_to = split_fqqn(&message.address).0;
-            let queue = format!("{}{sent_to}{}", undelivered.prefix, undelivered.suffix);
-            self.create_undelivered_queue(address, &queue, &origin_filter(sent_to), turn);
-        }
-        let (address, queue) = (self.bound_address(address, turn)?, None);
-        Some((Target { address, queue }, name.into()))
-    }
-
-    /// Creates a dead-letter or expiry queue and its address, unless the queue exists.
-    fn create_undelivered_queue(
-        &mut self,
-        address: &str,
-        queue: &str,
-        filter: &str,
-        turn: &mut Turn<'_>,
-    ) {
-        if self.cx.state.queues.named(queue).is_none() {
-            let routing = self.cx.settings_for(address).default_queue_routing_type;
-            let address = self.ensure_address(None, &address.into(), &[routing], true, turn);
-            self.create_broker_queue(address, queue, routing, filter, turn);
-        }
+        let target = self.decide(turn, |view| {
+            view.undelivered_target(settings, message, from_address, cause)
+        })?;
+        Some((target, cause.address(settings)?.into()))
     }
 }
 
 /// The filter of the auto-created dead-letter or expiry queue for an address.
-pub(crate) fn origin_filter(address: &str) -> String {
+pub(super) fn origin_filter(address: &str) -> String {
     let quoted = address.replace('\'', "''");
     format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS)
 }

@@ -24,6 +24,8 @@ use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::routing::cluster::members::name_prefix;
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::routing::undelivered::{Cause, dead_copy_of};
 use crate::turn::Turn;
 
@@ -202,8 +204,12 @@ impl Forgetting {
             address,
             ..dead_copy_of(message, queue, DeadReason::Unroutable, turn.now.wall)
         };
-        let routed = Some(router.route_to(copy.into(), target, None, None, turn))
-            .filter(Routed::reaches_a_queue);
+        // It stays on this node, because the one that it was waiting for may be a candidate.
+        let plan = router.plan(copy.into(), Arrival::of(target, Origin::Broker), turn);
+        let routed = plan
+            .first
+            .has_destination()
+            .then(|| router.place(plan, turn));
         self.dead_letters += u64::from(routed.is_some());
         routed
     }

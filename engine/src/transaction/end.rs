@@ -17,6 +17,8 @@ use crate::flow_control::FlowControl;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
 use crate::routed::{Routed, duplicate_id, is_duplicate};
+use crate::routing::origin::Origin;
+use crate::routing::plan::Arrival;
 use crate::routing::{Router, Target};
 use crate::session::transaction::{Operation, Transaction};
 use crate::state::State;
@@ -106,7 +108,13 @@ pub(super) fn apply_operations(
         match operation {
             Operation::Send(send) => {
                 let target = targets.next().expect("one for each send");
-                let one = router.route(send.message, target, send.routing, from, turn);
+                let arrival = Arrival {
+                    target,
+                    routing: send.routing,
+                    from,
+                    origin: Origin::Client,
+                };
+                let one = router.route(send.message, arrival, turn);
                 one.records(&mut unit);
                 if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
                     router.cx.message_audit().sent(from, &one.message, turn);

@@ -4,57 +4,61 @@
 use std::sync::Arc;
 
 use hind_model::address::name::{QUALIFIER, split_fqqn};
-use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::DiskFullPolicy;
+use hind_model::event::Refusal;
+use hind_model::id::AddressId;
 use hind_model::security::permissions::Permission;
 
 use super::probe::Probe;
-use super::sketch::Target;
 use super::{End, Trace};
 use crate::address::full_policy::Admission;
 use crate::management::explain::permissions::Asker;
 use crate::management::explain::wording::excerpt;
 use crate::routed::is_duplicate;
-use crate::routing::bindings::check_new_binding;
-use crate::routing::cluster::remote_address::remote_temporary;
-use crate::routing::divert::routing_after;
+use crate::routing::Target;
+use crate::routing::plan::view::{Creation, Creator, View};
 
-impl<'a> Trace<'a> {
+const NO_QUEUE: &str = "It has no anycast queue, and none is created (auto-create-queues). No divert takes the message.";
+
+impl Trace<'_> {
     /// The destination of a message that is accepted.
-    pub(super) fn admit(&mut self, probe: &Probe) -> Result<Target<'a>, End> {
+    pub(super) fn admit(&mut self, view: &mut View<'_>, probe: &Probe) -> Result<Target, End> {
         let (cx, name) = (self.look.cx, &probe.message.address);
         if *name == cx.settings.management.address {
             return self.refuse(name, "This is the management address. It takes only management requests, and stores none.");
         }
         self.authorize(probe, Permission::Send, name)?;
-        let target = self.find_or_create(probe)?;
-        let settings = cx.settings_for(&target.address);
-        let is_dead_lettered =
-            settings.send_to_dla_on_no_route && settings.dead_letter_address.is_some();
-        let would_lose = |trace: &Self| {
-            !(is_dead_lettered && probe.routing.is_none())
-                && trace.sketch.lacks_queue(&target, probe.routing)
-        };
-        let no_queue = "It has no anycast queue, and none is created (auto-create-queues). No divert takes the message.";
-        if would_lose(self) && self.look.router.own.diverts.of(name).is_empty() {
-            return self.refuse(name, no_queue);
+        let (address, located) = (split_fqqn(name).0, view.locate(name, probe.routing, false));
+        self.create(view, probe)?;
+        let target =
+            located.or_else(|refusal| self.refuse(address, why_missing(view, probe, &refusal)))?;
+        if view.would_lose(target, probe.routing) && view.diverts.of(name).is_empty() {
+            return self.refuse(name, NO_QUEUE);
         }
-        self.admit_to_disk(&target.address)?;
+        self.admit_to_disk(address)?;
         if is_duplicate(&cx.state, &probe.message) {
             self.step(
                 "duplicate",
-                &target.address,
+                address,
                 false,
                 "The address has already seen this _AMQ_DUPL_ID.",
             );
             return Err(End::Dropped);
         }
-        let is_diverted = self.admit_diverted(probe, &target)?;
-        if !is_diverted && would_lose(self) {
-            return self.refuse(name, no_queue);
+        let judges = view.judges(&probe.message, target, probe.routing).or_else(|refusal| match refusal {
+            Refusal::AddressMissing(to) if to != *name => {
+                let mut diverts = view.diverts.iter().map(|it| &it.deployment);
+                let divert = diverts.find(|it| it.forwarding.contains(&to)).map_or("", |it| &it.name);
+                self.refuse(&to, format!("The divert {divert} forwards to it, but it has no queue and none is created."))
+            }
+            _ => self.refuse(name, NO_QUEUE),
+        })?;
+        for id in judges.forwarding.into_iter().filter(|id| !view.drops(*id)) {
+            self.admit_to_address(view, id)?;
         }
-        if !self.sketch.overflows(&target, is_diverted) {
-            self.admit_to_address(&target.address)?;
+        if !view.overflows(target, judges.is_diverted) {
+            self.admit_to_address(view, target.address)?;
         }
         Ok(target)
     }
@@ -111,108 +115,37 @@ impl<'a> Trace<'a> {
         }
     }
 
-    fn find_or_create(&mut self, probe: &Probe) -> Result<Target<'a>, End> {
-        let (cx, cluster) = (self.look.cx, &*self.look.router.cluster);
-        let (address, queue) = split_fqqn(&probe.message.address);
-        let (address, creates) = (
-            Arc::<str>::from(address),
-            cx.settings_for(address).auto_create_queues,
-        );
-        if let Some(queue) = queue {
-            if self.sketch.queue(queue).is_none() {
-                if !creates {
-                    return self.refuse(
-                        &address,
-                        format!("It has no queue {queue}, and auto-create-queues is off."),
-                    );
+    /// The permissions for what the producer would create.
+    fn create(&mut self, view: &View<'_>, probe: &Probe) -> Result<(), End> {
+        for creation in view.creations() {
+            match creation {
+                Creation::Address {
+                    name,
+                    routing,
+                    creator: Creator::Client,
+                } => {
+                    self.authorize(probe, Permission::CreateAddress, name)?;
+                    let change = match view.cx.state.addresses.id(name) {
+                        Some(_) => format!("It would also become {routing}."),
+                        None => format!("It would be created, as {routing}."),
+                    };
+                    self.step("address", name, true, change);
                 }
-                let routing = self.address_for_use(probe, &address)?;
-                self.create_queue(probe, &address, queue, routing)?;
+                Creation::Queue {
+                    address,
+                    name,
+                    creator: Creator::Client,
+                    ..
+                } => {
+                    let fqqn = format!("{address}{QUALIFIER}{name}").into();
+                    self.authorize(probe, Permission::CreateDurableQueue, &fqqn)?;
+                }
+                Creation::Address { .. }
+                | Creation::Queue { .. }
+                | Creation::Remote(_)
+                | Creation::Bound(_) => {}
             }
-            let target = self.sketch.queue_target(&address, queue);
-            return target.map_or_else(
-                || {
-                    self.refuse(
-                        &address,
-                        format!("The queue {queue} belongs to another address."),
-                    )
-                },
-                Ok,
-            );
         }
-        for routing in cluster
-            .remote_address(cx, &address)
-            .into_iter()
-            .flat_map(|it| it.routing)
-        {
-            self.sketch.add_address(&address, routing);
-        }
-        if self.address_for_use(probe, &address)? == Anycast
-            && creates
-            && !self
-                .sketch
-                .queues_on(&address)
-                .any(|it| it.routing() == Anycast)
-            && self.sketch.queue(&address).is_none()
-            && remote_temporary(cluster, &address).is_none()
-        {
-            self.create_queue(probe, &address, &address, Anycast)?;
-        }
-        Ok(Target {
-            address,
-            queue: None,
-        })
-    }
-
-    /// Returns the routing type that the send uses on the address.
-    fn address_for_use(&mut self, probe: &Probe, name: &Arc<str>) -> Result<RoutingType, End> {
-        let (settings, exists) = (self.look.cx.settings_for(name), self.sketch.exists(name));
-        let own = match exists {
-            true if self.sketch.has(name, Multicast) && !self.sketch.has(name, Anycast) => {
-                Multicast
-            }
-            true => Anycast,
-            false => settings.default_address_routing_type,
-        };
-        let wanted = probe.routing.unwrap_or(own);
-        if self.sketch.has(name, wanted) {
-            return Ok(wanted);
-        }
-        let (lack, change) = match exists {
-            true => (
-                format!("It is not {wanted}"),
-                format!("It would also become {wanted}."),
-            ),
-            false => (
-                "It does not exist".to_owned(),
-                format!("It would be created, as {wanted}."),
-            ),
-        };
-        if let (false, Err(refusal)) = (exists, check_new_binding(self.look.cx, name)) {
-            return self.refuse(name, format!("It cannot be created: {refusal}."));
-        }
-        if !settings.auto_create_addresses {
-            return self.refuse(name, format!("{lack}, and auto-create-addresses is off."));
-        }
-        self.authorize(probe, Permission::CreateAddress, name)?;
-        self.step("address", name, true, change);
-        self.sketch.add_address(name, wanted);
-        Ok(wanted)
-    }
-
-    fn create_queue(
-        &mut self,
-        probe: &Probe,
-        address: &str,
-        name: &str,
-        routing: RoutingType,
-    ) -> Result<(), End> {
-        if let Err(refusal) = check_new_binding(self.look.cx, name) {
-            return self.refuse(address, format!("Its queue cannot be created: {refusal}."));
-        }
-        let fqqn = format!("{address}{QUALIFIER}{name}").into();
-        self.authorize(probe, Permission::CreateDurableQueue, &fqqn)?;
-        self.sketch.add_queue(address, name, routing, "");
         Ok(())
     }
 
@@ -236,11 +169,15 @@ impl<'a> Trace<'a> {
         self.apply(address, "The disk is full", admission)
     }
 
-    fn admit_to_address(&mut self, address: &str) -> Result<(), End> {
-        let existing = self.look.cx.state.addresses.named(address);
-        match existing.is_some_and(|it| it.shut) {
-            true => self.apply(address, "An operator has blocked it", Admission::Block),
-            false => self.apply(address, "It is full", self.sketch.admission(address)),
+    fn admit_to_address(&mut self, view: &View<'_>, id: AddressId) -> Result<(), End> {
+        match view.address(id) {
+            Some(it) if it.shut => self.apply(
+                &it.record.name,
+                "An operator has blocked it",
+                Admission::Block,
+            ),
+            Some(it) => self.apply(&it.record.name, "It is full", view.admission(id)),
+            None => Ok(()),
         }
     }
 
@@ -267,89 +204,28 @@ impl<'a> Trace<'a> {
         );
         result
     }
+}
 
-    /// Applies the policies of the addresses that the message is diverted to. Returns whether a divert accepts it.
-    fn admit_diverted(&mut self, probe: &Probe, target: &Target<'a>) -> Result<bool, End> {
-        let mut seen = vec![(target.address.clone(), probe.routing)];
-        let (mut next, mut is_diverted) = (0, false);
-        while let Some((address, routing)) = seen.get(next).cloned() {
-            next += 1;
-            let mut diverts = self.look.router.own.diverts.of(&address);
-            diverts.retain(|it| self.may_examine() && it.accepts(&probe.message));
-            let exclusive = diverts.iter().any(|it| it.deployment.exclusive);
-            is_diverted |= !diverts.is_empty();
-            for divert in diverts
-                .iter()
-                .filter(|it| it.deployment.exclusive == exclusive)
-            {
-                let routing = routing_after(divert, routing);
-                for name in &divert.deployment.forwarding {
-                    let to = self.forwarding_target(name, routing);
-                    if routing.is_some()
-                        && to
-                            .as_ref()
-                            .is_none_or(|it| self.sketch.lacks_queue(it, routing))
-                        && !self.sketch.has_bindings(split_fqqn(name).0)
-                    {
-                        let divert = &divert.deployment.name;
-                        return self.refuse(name, format!("The divert {divert} forwards to it, but it has no queue and none is created."));
-                    }
-                    let Some(to) = to.filter(|to| seen.iter().all(|it| it.0 != to.address)) else {
-                        continue;
-                    };
-                    if self.sketch.admission(&to.address) != Admission::Drop {
-                        self.admit_to_address(&to.address)?;
-                    }
-                    seen.push((to.address, routing));
-                }
-            }
+/// The sentence for a destination that is missing and is not created.
+fn why_missing(view: &View<'_>, probe: &Probe, refusal: &Refusal) -> String {
+    let (address, queue) = split_fqqn(&probe.message.address);
+    match (refusal, queue) {
+        (Refusal::QueueMissing(_), Some(queue)) if view.queue_named(queue).is_some() => {
+            format!("The queue {queue} belongs to another address.")
         }
-        Ok(is_diverted)
-    }
-
-    /// Where a divert sends, with what the settings would create for it.
-    pub(super) fn forwarding_target(
-        &mut self,
-        forwarding: &str,
-        routing: Option<RoutingType>,
-    ) -> Option<Target<'a>> {
-        let (address, queue) = split_fqqn(forwarding);
-        let Some(queue) = queue else {
-            let target = self.forwarding_address(address, routing)?;
-            if self.sketch.queues_on(address).next().is_none() && routing != Some(Multicast) {
-                self.create_forwarding_queue(address, address, Anycast);
-            }
-            return Some(target);
-        };
-        if let Some(routing) = routing.filter(|_| self.sketch.queue(queue).is_none()) {
-            self.forwarding_address(address, Some(routing))?;
-            self.create_forwarding_queue(address, queue, routing);
+        (Refusal::QueueMissing(_), Some(queue)) => {
+            format!("It has no queue {queue}, and auto-create-queues is off.")
         }
-        self.sketch.queue_target(address, queue)
-    }
-
-    fn forwarding_address(
-        &mut self,
-        name: &str,
-        routing: Option<RoutingType>,
-    ) -> Option<Target<'a>> {
-        let (sketch, settings) = (&mut self.sketch, self.look.cx.settings_for(name));
-        let serves = sketch.exists(name)
-            && (sketch.queues_on(name).next().is_some()
-                || routing.is_none_or(|it| sketch.has(name, it)));
-        if !serves && settings.auto_create_addresses {
-            sketch.add_address(
-                name,
-                routing.unwrap_or(settings.default_address_routing_type),
-            );
+        (Refusal::RoutingTypeMismatch(_), _) => {
+            let wanted = probe.routing.unwrap_or(RoutingType::Anycast);
+            format!("It is not {wanted}, and auto-create-addresses is off.")
         }
-        sketch.bound_address(name)
-    }
-
-    fn create_forwarding_queue(&mut self, address: &str, name: &str, routing: RoutingType) {
-        let creates = self.look.cx.settings_for(address).auto_create_queues;
-        if creates && self.sketch.has(address, routing) && self.sketch.queue(name).is_none() {
-            self.sketch.add_queue(address, name, routing, "");
+        (Refusal::AddressMissing(_), _) => {
+            "It does not exist, and auto-create-addresses is off.".to_owned()
         }
+        _ if view.address_named(address).is_some() => {
+            format!("Its queue cannot be created: {refusal}.")
+        }
+        _ => format!("It cannot be created: {refusal}."),
     }
 }

@@ -1,305 +1,304 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The steps of an accepted message: diverts, the choice of queues on this node, bridges, and the dead-letter address.
+//! The steps of a plan: diverts, the queues of this node and of others, bridges, the history and the dead-letter address.
 
 use std::sync::Arc;
 
-use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::{AddressId, ConnectionId};
+use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::Message;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::selector::Selector;
 
 use super::Trace;
-use super::sketch::{Bound, Target};
-use crate::address::divert::{Divert, round_robin};
-use crate::address::full_policy::Admission;
+use crate::address::divert::Divert;
 use crate::bridge::Control;
-use crate::incident::DeadReason;
+use crate::cluster::binding::RemoteBinding;
 use crate::management::explain::EXAMINED_MAX;
 use crate::management::explain::wording::{counted, excerpt};
 use crate::queue::Queue;
 use crate::queue::admission::Exclusion;
-use crate::routing;
-use crate::routing::cluster::balance::Sent;
-use crate::routing::divert::{COPIES_MAX, copy_of, routing_after};
-use crate::routing::undelivered::{dead_copy_of, origin_filter};
+use crate::routing::origin::WhenFull;
+use crate::routing::plan::balance::Candidate;
+use crate::routing::plan::view::View;
+use crate::routing::plan::{Copied, Hop, InHistory, NotCopied, Sent};
 
-/// Whether a local queue gets the message, and if not, why.
-pub(super) struct Choice<'a> {
-    pub queue: Bound<'a>,
-    pub obstacle: Option<String>,
-    /// It would get another message like this one.
-    pub takes_turns: bool,
+/// Whether a message goes somewhere, `None` if it does at another turn of a round robin; and the reason.
+type Verdict = (Option<bool>, String);
+
+/// The decisions of a [`Hop`] on its queues, in a form that is quick to search.
+struct Decisions<'a> {
+    sent: Sent<'a>,
+    exclusive: Option<&'a str>,
+    chosen: OrderedSet<QueueId>,
+    /// The chosen anycast queue of each address.
+    anycast: OrderedMap<&'a str, &'a Queue>,
+    /// The local queues that a remote one replaces.
+    replaced: OrderedSet<QueueId>,
+    /// The remote queues that accept the message.
+    candidates: OrderedSet<QueueId>,
 }
 
-impl<'a> Trace<'a> {
-    /// Routes a message of a producer or a divert. Returns whether it reaches a queue.
-    pub(super) fn send(
-        &mut self,
-        message: &Message,
-        target: &Target<'a>,
-        routing: Option<RoutingType>,
-    ) -> bool {
-        self.route(message, target, routing, true) || self.dead_letter(message, &target.address)
-    }
-
-    /// If it `is_judged`, the policy `DROP` applies.
-    fn route(
-        &mut self,
-        message: &Message,
-        target: &Target<'a>,
-        routing: Option<RoutingType>,
-        is_judged: bool,
-    ) -> bool {
-        let before = self.queues.len() + self.remote;
-        let (is_diverted, exclusive) = self.divert(message, &target.address, routing);
-        let overflows =
-            is_judged && exclusive.is_none() && self.sketch.overflows(target, is_diverted);
-        let mut choices = self.choose(message, target, routing, overflows, exclusive.as_deref());
-        let mut remote = Vec::new();
-        if exclusive.is_none() {
-            let sent = Sent {
-                message,
-                // The address is passed by its name, because it need not exist yet.
-                target: routing::Target {
-                    address: AddressId(0),
-                    queue: None,
-                },
-                routing,
-                from: None,
-                overflows,
-                is_judged,
-            };
-            remote = self.balance(target, sent, &mut choices);
+impl Trace<'_> {
+    /// Lists what becomes of a message at one address. `path` has the diverts that it has passed.
+    pub(super) fn describe(&mut self, view: &View<'_>, hop: &Hop, path: &mut Vec<Arc<Divert>>) {
+        let Some(address) = view.address(hop.arrival.target.address) else {
+            return;
+        };
+        let (name, decisions) = (&address.record.name, Decisions::of(view, hop));
+        for divert in view.diverts.of(name) {
+            if self.may_examine() {
+                self.describe_divert(view, hop, divert, path);
+            }
         }
-        if choices.is_empty() && remote.is_empty() && exclusive.is_none() {
+        let queues = match hop.arrival.target.queue {
+            Some(_) => Vec::from_iter(view.queues_on(address).take(EXAMINED_MAX + 1)),
+            None => Vec::from_iter(
+                view.reach(address.record.id)
+                    .iter()
+                    .filter_map(|id| view.queue(*id)),
+            ),
+        };
+        let namesakes = view.cluster.bindings.reach(name).filter(|_| !hop.is_taken);
+        let mut remote = namesakes
+            .flat_map(|(_, it)| view.cluster.bindings.of(it))
+            .peekable();
+        if hop.history == InHistory::Stream {
+            self.step(
+                "history",
+                name,
+                true,
+                "It keeps the message for stream consumers.",
+            );
+        } else if queues.is_empty() && remote.peek().is_none() && !hop.is_taken {
             self.step(
                 "address",
-                &target.address,
+                name,
                 false,
                 "No queue is bound to it, or to a wildcard that matches it.",
             );
         }
-        for choice in choices {
-            self.list_queue(message, &target.address, choice);
+        self.examined += queues.len();
+        for queue in queues {
+            match self.obstacle(view, &decisions, queue) {
+                Some((passes, text)) => self.step("queue", queue.name(), passes, text),
+                None => self.list_queue(&hop.message, name, queue),
+            }
         }
-        for (queue, passes, text) in remote {
+        for binding in remote {
+            if !self.may_examine() {
+                break;
+            }
+            let (passes, text) = self.judge(view, (hop, &decisions), binding);
+            let [queue, node] =
+                [binding.announced.queue_name(), binding.announced.node_id()].map(excerpt);
             self.remote += usize::from(passes == Some(true));
-            self.step("node", &queue, passes, text);
+            self.step("node", &format!("{queue} on node {node}"), passes, text);
         }
-        self.queues.len() + self.remote > before
+        for copy in hop.copies.iter().filter(|it| it.divert.is_none()) {
+            self.describe_dead_letter(view, copy, path);
+        }
     }
 
-    /// Returns whether a divert accepts the message, and the name of an exclusive one that takes it.
-    fn divert(
+    fn describe_divert(
         &mut self,
-        message: &Message,
-        address: &Arc<str>,
-        routing: Option<RoutingType>,
-    ) -> (bool, Option<Arc<str>>) {
-        let mut all = self.look.router.own.diverts.of(address);
-        all.retain(|_| self.may_examine() && self.sketch.copies < COPIES_MAX);
-        let is_new = |it: &Arc<Divert>| !self.sketch.path.contains(&it.deployment.name);
-        let mut used = Vec::from_iter(
-            all.iter()
-                .filter(|it| is_new(it) && it.accepts(message))
-                .cloned(),
-        );
-        let exclusive = used.iter().find(|it| it.deployment.exclusive);
-        let (applies, exclusive) = (
-            !used.is_empty(),
-            exclusive.map(|it| it.deployment.name.clone()),
-        );
-        used.retain(|it| it.deployment.exclusive == exclusive.is_some());
-        if exclusive.is_none() {
-            round_robin(&mut self.sketch.next_divert, &mut used);
-            self.sketch.passed.push(address.clone());
-        }
-        for divert in all {
-            let name = &divert.deployment.name;
-            let (passes, text) = if used.iter().any(|it| Arc::ptr_eq(it, &divert)) {
-                self.forward(message, address, &divert, routing);
-                continue;
-            } else if self.sketch.path.contains(name) {
-                (
-                    Some(false),
-                    "The message has already passed through it.".to_owned(),
-                )
-            } else if !divert.accepts(message) {
-                (
-                    Some(false),
-                    format!(
-                        "Its filter does not match: {}",
-                        excerpt(&divert.deployment.filter)
-                    ),
-                )
-            } else if let Some(exclusive) = &exclusive {
-                (
-                    Some(false),
-                    format!("The exclusive divert {exclusive} takes the message first."),
-                )
-            } else {
-                (
-                    None,
-                    "It takes turns with the other diverts of its routing name, and is not next."
-                        .to_owned(),
-                )
-            };
-            self.step("divert", name, passes, text);
-        }
-        if exclusive.is_none() {
-            self.sketch.passed.pop();
-        }
-        (applies, exclusive)
-    }
-
-    fn forward(
-        &mut self,
-        message: &Message,
-        address: &str,
-        divert: &Divert,
-        routing: Option<RoutingType>,
+        view: &View<'_>,
+        hop: &Hop,
+        divert: Arc<Divert>,
+        path: &mut Vec<Arc<Divert>>,
     ) {
-        let (deployment, routing) = (&divert.deployment, routing_after(divert, routing));
-        let verb = if deployment.exclusive {
-            "It is exclusive, and moves"
-        } else {
-            "It copies"
-        };
-        let text = format!(
-            "{verb} the message to {}.",
-            excerpt(&deployment.forwarding.join(", "))
+        let is_it = |other: &Arc<Divert>| Arc::ptr_eq(other, &divert);
+        let copies = Vec::from_iter(
+            hop.copies
+                .iter()
+                .filter(|it| it.divert.as_ref().is_some_and(is_it)),
         );
-        self.step("divert", &deployment.name, true, text);
-        self.sketch.path.push(deployment.name.clone());
+        let deployment = &divert.deployment;
+        let (passes, text) = if !copies.is_empty() {
+            let verb = if deployment.exclusive {
+                "It is exclusive, and moves"
+            } else {
+                "It copies"
+            };
+            (
+                Some(true),
+                format!(
+                    "{verb} the message to {}.",
+                    excerpt(&deployment.forwarding.join(", "))
+                ),
+            )
+        } else if path.iter().any(is_it) {
+            (
+                Some(false),
+                "The message has already passed through it.".to_owned(),
+            )
+        } else if !divert.accepts(&hop.message) {
+            (
+                Some(false),
+                format!("Its filter does not match: {}", excerpt(&deployment.filter)),
+            )
+        } else if let Some(exclusive) = exclusive_divert(hop) {
+            (
+                Some(false),
+                format!("The exclusive divert {exclusive} takes the message first."),
+            )
+        } else {
+            (
+                None,
+                "It takes turns with the other diverts of its routing name, and is not next."
+                    .to_owned(),
+            )
+        };
+        self.step("divert", &deployment.name, passes, text);
+        path.push(divert);
         self.depth += 1;
-        for forwarding in &deployment.forwarding {
-            let obstacle = match self.forwarding_target(forwarding, routing) {
-                None => "It does not exist, and is not created.",
-                Some(to) if self.sketch.passed.contains(&to.address) => {
-                    "Its queues have already had the message."
+        for copy in copies {
+            let obstacle = match &copy.hop {
+                Ok(hop) => {
+                    self.describe(view, hop, path);
+                    continue;
                 }
-                Some(to)
-                    if self.sketch.admission(&to.address) == Admission::Drop
-                        && !self.sketch.overflows(&to, false) =>
-                {
+                Err(NotCopied::Missing(_)) => "It does not exist, and is not created.",
+                Err(NotCopied::Passed) => "Its queues have already had the message.",
+                Err(NotCopied::Full(_)) => {
                     self.has_dropped = true;
                     "It is full, so the copy would be dropped."
                 }
-                Some(to) => {
-                    self.sketch.copies += 1;
-                    self.send(
-                        &copy_of(message, address, divert, forwarding.clone()),
-                        &to,
-                        routing,
-                    );
-                    continue;
-                }
             };
-            self.step("address", forwarding, false, obstacle);
+            self.step("address", &copy.to, false, obstacle);
         }
         self.depth -= 1;
-        self.sketch.path.pop();
+        path.pop();
     }
 
-    fn choose(
+    fn describe_dead_letter(
         &mut self,
-        message: &Message,
-        target: &Target<'a>,
-        routing: Option<RoutingType>,
-        overflows: bool,
-        exclusive: Option<&str>,
-    ) -> Vec<Choice<'a>> {
-        let addresses = match target.queue {
-            Some(_) => vec![target.address.clone()],
-            None => self.sketch.matching(&target.address),
-        };
-        let mut choices = Vec::new();
-        for address in addresses {
-            let left = (EXAMINED_MAX + 1).saturating_sub(self.examined);
-            let queues = Vec::from_iter(self.sketch.queues_on(&address).take(left));
-            self.examined += queues.len();
-            let is_full = overflows && self.sketch.admission(&address) != Admission::Accept;
-            let first = choices.len();
-            for queue in queues {
-                let exclusion = match &target.queue {
-                    Some(_) => queue.exclusion_by_name(message, || None),
-                    None => queue.exclusion(message, routing, None, || None),
-                };
-                let obstacle = match (exclusive, &target.queue, exclusion) {
-                    (Some(divert), ..) => Some(format!(
-                        "The exclusive divert {divert} takes the message instead."
-                    )),
-                    (_, Some(named), _) if named.name() != queue.name() => {
-                        Some("The message names another queue.".to_owned())
-                    }
-                    (.., Some(exclusion)) => Some(describe(&queue, exclusion)),
-                    _ if is_full => {
-                        Some("Its address is full, so the message would be dropped.".to_owned())
-                    }
-                    _ => None,
-                };
-                self.has_dropped |= is_full && exclusion.is_none();
-                choices.push(Choice {
-                    queue,
-                    obstacle,
-                    takes_turns: false,
-                });
-            }
-            self.choose_anycast(message, &address, &mut choices[first..]);
-        }
-        choices
-    }
-
-    /// Leaves one of the anycast queues of an address: the next with a consumer for the message, or else the next.
-    fn choose_anycast(
-        &mut self,
-        message: &Message,
-        address: &Arc<str>,
-        choices: &mut [Choice<'a>],
+        view: &View<'_>,
+        copy: &Copied,
+        path: &mut Vec<Arc<Divert>>,
     ) {
-        let is_candidate = |it: &&mut Choice<'_>| {
-            it.obstacle.is_none() && it.queue.routing() == RoutingType::Anycast
+        let Ok(hop) = &copy.hop else {
+            return self.step(
+                "dead-letter",
+                &copy.to,
+                false,
+                "send-to-dla-on-no-route names it, but it does not exist.",
+            );
         };
-        let mut candidates = Vec::from_iter(choices.iter_mut().filter(is_candidate));
-        let count = candidates.len();
-        if count < 2 {
-            return;
+        self.step(
+            "dead-letter",
+            &copy.to,
+            true,
+            "No queue takes the message, so it goes here (send-to-dla-on-no-route).",
+        );
+        self.depth += 1;
+        self.describe(view, hop, path);
+        self.depth -= 1;
+    }
+
+    /// Why the plan leaves out a local queue; `None` if it does not.
+    fn obstacle(
+        &mut self,
+        view: &View<'_>,
+        decisions: &Decisions<'_>,
+        queue: &Queue,
+    ) -> Option<Verdict> {
+        let (sent, no) = (decisions.sent, |text: &str| {
+            Some((Some(false), text.to_owned()))
+        });
+        if decisions.chosen.contains(&queue.id()) {
+            return None;
         }
-        let existing = self.look.cx.state.addresses.named(address);
-        let next = self.sketch.next_anycast.entry(address.clone());
-        let next = next.or_insert(existing.map_or(0, |it| it.next_anycast));
-        candidates.rotate_left(*next % count);
-        let consumed = candidates
-            .iter()
-            .position(|it| is_wanted(&it.queue, message));
-        let skipped = consumed.unwrap_or(0);
-        *next = next.wrapping_add(skipped + 1);
-        let chosen = candidates.remove(skipped).queue.name().clone();
-        for other in candidates {
-            other.takes_turns = consumed.is_none() || is_wanted(&other.queue, message);
-            other.obstacle = Some(match other.takes_turns {
-                true => {
-                    format!("The anycast queues of an address take turns, and {chosen} is next.")
-                }
-                false => format!(
-                    "It has no consumer for the message, and the anycast queue {chosen} has one."
-                ),
-            });
+        if let Some(divert) = decisions.exclusive {
+            return no(&format!(
+                "The exclusive divert {divert} takes the message instead."
+            ));
+        }
+        if sent.target.queue.is_some_and(|named| named != queue.id()) {
+            return no("The message names another queue.");
+        }
+        if let Some(exclusion) = sent.exclusion(view.cx, queue) {
+            return no(&describe(queue, exclusion));
+        }
+        if !sent.fits(view, queue) {
+            self.has_dropped = true;
+            return no("Its address is full, so the message would be dropped.");
+        }
+        let is_consumed = is_wanted(queue, sent.message);
+        let chosen = decisions
+            .anycast
+            .get(&**queue.address_name())
+            .filter(|_| !decisions.replaced.contains(&queue.id()));
+        match chosen.map(|it| (it.name(), is_wanted(it, sent.message))) {
+            Some((chosen, true)) if !is_consumed => no(&format!(
+                "It has no consumer for the message, and the anycast queue {chosen} has one."
+            )),
+            Some((chosen, _)) => Some((
+                None,
+                format!("The anycast queues of an address take turns, and {chosen} is next."),
+            )),
+            None => {
+                let text = "Load balancing sends the message to a queue on another node.";
+                Some(((!is_consumed).then_some(false), text.to_owned()))
+            }
         }
     }
 
-    /// Adds the step of a local queue, and those of its bridges.
-    fn list_queue(&mut self, message: &Message, address: &str, choice: Choice<'a>) {
-        let queue = &choice.queue;
-        if let Some(obstacle) = choice.obstacle {
-            return self.step(
-                "queue",
-                queue.name(),
-                (!choice.takes_turns).then_some(false),
-                obstacle,
-            );
+    /// What the plan means for a remote queue.
+    fn judge(
+        &mut self,
+        view: &View<'_>,
+        (hop, decisions): (&Hop, &Decisions<'_>),
+        binding: &RemoteBinding,
+    ) -> Verdict {
+        let (cluster, announced, sent) = (view.cluster, &binding.announced, decisions.sent);
+        if hop.nodes.contains(binding) {
+            let text = match cluster.is_reachable(binding) {
+                true => "It gets the message.",
+                false => "The message would wait here until that node is connected.",
+            };
+            return (Some(true), text.to_owned());
         }
+        let text = match decisions.candidates.contains(&binding.id) {
+            true if sent.is_dropped_by(cluster, binding) => {
+                self.has_dropped = true;
+                "Its address is full, and drops messages.".to_owned()
+            }
+            true if binding.consumers.take(sent.message) => {
+                return (
+                    None,
+                    "It takes turns with the queues of its name, and is not next.".to_owned(),
+                );
+            }
+            true => {
+                "It has no consumer for the message, and another queue of its name is preferred."
+                    .to_owned()
+            }
+            false
+                if announced
+                    .routing
+                    .zip(sent.routing)
+                    .is_some_and(|(own, asked)| own != asked) =>
+            {
+                "It has the other routing type.".to_owned()
+            }
+            false
+                if binding
+                    .filter
+                    .as_ref()
+                    .is_some_and(|it| !it.matches(sent.message)) =>
+            {
+                format!("Its filter does not match: {}", excerpt(&announced.filter))
+            }
+            false => match cluster.member_of(binding).filter(|it| !it.shares_load()) {
+                Some(member) => format!("message-load-balancing is {}.", member.balancing.word()),
+                None => "The message is for another queue.".to_owned(),
+            },
+        };
+        (Some(false), text)
+    }
+
+    /// Lists a queue that gets the message, and its bridges.
+    fn list_queue(&mut self, message: &Message, address: &str, queue: &Queue) {
         let bridges = self
             .look
             .bridges
@@ -307,9 +306,9 @@ impl<'a> Trace<'a> {
             .filter(|(_, it, _)| it.queue == *queue.name());
         let mut bridges = Vec::from_iter(bridges);
         bridges.dedup_by_key(|(.., it)| it.name.clone());
-        let mut text = match queue {
-            Bound::Existing(_) => "It gets the message".to_owned(),
-            Bound::New(_) => "It would be created, and gets the message".to_owned(),
+        let mut text = match self.look.cx.state.queues.get(queue.id()) {
+            Some(_) => "It gets the message".to_owned(),
+            None => "It would be created, and gets the message".to_owned(),
         };
         if **queue.address_name() != *address {
             text += &format!(" through the wildcard {}", excerpt(queue.address_name()));
@@ -353,62 +352,69 @@ impl<'a> Trace<'a> {
         }
         self.depth -= 1;
     }
+}
 
-    /// Applies `send-to-dla-on-no-route`. Returns whether the dead letter reaches a queue.
-    fn dead_letter(&mut self, message: &Message, address: &str) -> bool {
-        let settings = self.look.cx.settings_for(address);
-        let name = settings.dead_letter_address.as_deref();
-        let name =
-            name.filter(|it| settings.send_to_dla_on_no_route && !it.is_empty() && *it != address);
-        let Some(name) = name.filter(|_| self.sketch.admission(address) != Admission::Drop) else {
-            return false;
+impl<'a> Decisions<'a> {
+    fn of(view: &'a View<'_>, hop: &'a Hop) -> Self {
+        let (arrival, exclusive) = (hop.arrival, exclusive_divert(hop));
+        let is_judged = arrival.origin.when_full() == WhenFull::Policy;
+        let sent = Sent {
+            message: &hop.message,
+            target: arrival.target,
+            routing: arrival.routing,
+            from: None,
+            overflows: is_judged && view.drops(arrival.target.address),
+            is_judged,
         };
-        let ((to, named), sent_to) = (split_fqqn(name), split_fqqn(&message.address).0);
-        if settings.auto_create_dead_letter_resources {
-            let (prefix, suffix) = (
-                &settings.dead_letter_queue_prefix,
-                &settings.dead_letter_queue_suffix,
-            );
-            let own = || (format!("{prefix}{sent_to}{suffix}"), origin_filter(sent_to));
-            let (queue, filter) = named.map_or_else(own, |it| (it.to_owned(), String::new()));
-            if self.sketch.queue(&queue).is_none() {
-                let routing = self.look.cx.settings_for(to).default_queue_routing_type;
-                self.sketch.add_address(to, routing);
-                self.sketch.add_queue(to, &queue, routing, &filter);
-            }
-        }
-        let target = match named {
-            Some(queue) => self.sketch.queue_target(to, queue),
-            None => self.sketch.bound_address(to),
-        };
-        let Some(target) = target else {
-            self.step(
-                "dead-letter",
-                name,
-                false,
-                "send-to-dla-on-no-route names it, but it does not exist.",
-            );
-            return false;
-        };
-        self.step(
-            "dead-letter",
-            name,
-            true,
-            "No queue takes the message, so it goes here (send-to-dla-on-no-route).",
+        let chosen = OrderedSet::from_iter(
+            hop.queues
+                .logged
+                .iter()
+                .chain(&hop.queues.volatile)
+                .copied(),
         );
-        let copy = Message {
-            address: name.into(),
-            ..dead_copy_of(message, None, DeadReason::Unroutable, self.look.now.wall)
-        };
-        self.depth += 1;
-        let is_routed = self.route(&copy, &target, None, false);
-        self.depth -= 1;
-        is_routed
+        let anycast = chosen
+            .iter()
+            .filter_map(|id| view.queue(*id))
+            .filter(|it| it.routing() == RoutingType::Anycast);
+        let anycast = anycast.map(|it| (&**it.address_name(), it)).collect();
+        let (mut replaced, mut candidates) = (OrderedSet::new(), OrderedSet::new());
+        view.visit_candidates(sent, |all| {
+            for candidate in &all.queues {
+                if let Candidate::Remote(binding) = candidate {
+                    candidates.insert(binding.id);
+                    replaced.extend(
+                        all.local()
+                            .filter(|_| hop.nodes.contains(binding))
+                            .map(Queue::id),
+                    );
+                }
+            }
+        });
+        Self {
+            sent,
+            exclusive,
+            chosen,
+            anycast,
+            replaced,
+            candidates,
+        }
     }
 }
 
+/// The name of the first exclusive divert that takes the message.
+fn exclusive_divert(hop: &Hop) -> Option<&str> {
+    let divert = hop
+        .copies
+        .first()
+        .filter(|_| hop.is_taken)?
+        .divert
+        .as_ref()?;
+    Some(&divert.deployment.name)
+}
+
 /// Whether a consumer of the queue accepts the message.
-pub(super) fn is_wanted(queue: &Queue, message: &Message) -> bool {
+fn is_wanted(queue: &Queue, message: &Message) -> bool {
     let mut consumers = queue.consumers().iter().take(EXAMINED_MAX);
     consumers.any(|(key, it)| it.takes(message, ConnectionId::default(), key.0))
 }

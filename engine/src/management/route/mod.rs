@@ -1,25 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `explainRoute`: what would happen to a message, without sending it or creating anything. See `docs/guides/why.md`.
 //!
-//! It follows the steps of the [`Router`](crate::routing::Router) on a [`Sketch`] of the bindings, and shares its rules where
-//! those change nothing. A seeded test compares the two.
+//! It prints the [plan](crate::routing::plan) that a send would carry out. Only the reasons are worked out here.
 
 mod admission;
-mod balance;
 mod delivery;
 mod probe;
-mod sketch;
 
 use std::sync::Arc;
 
+use hind_model::id::MessageId;
 use hind_model::json::Json;
 
 use super::explain::wording::{counted, excerpt};
 use super::explain::{EXAMINED_MAX, Scene, similar};
 use super::handler::{Handler, operation};
 use super::operation::{Arguments, Call, Look, Outcome};
+use crate::routing::origin::Origin;
+use crate::routing::plan::{Arrival, Planner, prepare};
 use probe::Probe;
-use sketch::Sketch;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[operation("explainRoute", explain)];
 
@@ -38,7 +37,6 @@ enum End {
 /// The way of one message so far.
 struct Trace<'a> {
     look: Look<'a, ()>,
-    sketch: Sketch<'a>,
     steps: Vec<Json>,
     /// The steps beyond [`LISTED_MAX`].
     omitted: usize,
@@ -61,7 +59,6 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
     let look = call.look(&());
     let mut trace = Trace {
         look,
-        sketch: Sketch::new(look),
         steps: Vec::new(),
         omitted: 0,
         depth: 0,
@@ -81,11 +78,28 @@ fn explain(call: &mut Call<'_, '_>, (): (), with: Arguments<'_>) -> Outcome {
 
 impl Trace<'_> {
     fn follow(&mut self, probe: &Probe) -> End {
-        let target = match self.admit(probe) {
+        let mut planner = Planner::new(self.look.router.view(), self.look.now);
+        planner.view.reach_max = EXAMINED_MAX + 1;
+        let target = match self.admit(&mut planner.view, probe) {
             Ok(target) => target,
             Err(end) => return end,
         };
-        match self.send(&probe.message, &target, probe.routing) {
+        let arrival = Arrival {
+            routing: probe.routing,
+            ..Arrival::of(target, Origin::Client)
+        };
+        let (mut message, view) = (probe.message.clone(), &planner.view);
+        let settings = view.address(target.address).map(|it| &*it.settings);
+        prepare(
+            &mut message,
+            MessageId(u64::MAX),
+            settings,
+            arrival,
+            self.look.now.wall,
+        );
+        let hop = planner.route(message.into(), arrival, None, None);
+        self.describe(&planner.view, &hop, &mut Vec::new());
+        match hop.has_destination() {
             true => End::Routed,
             false if self.has_dropped => End::Dropped,
             false => End::Unrouted,
@@ -121,6 +135,10 @@ impl Trace<'_> {
 
     fn finish(mut self, address: &str, end: End) -> Json {
         let (outcome, summary) = match end {
+            End::Routed if self.queues.is_empty() && self.remote == 0 => (
+                "routed",
+                "The message would be kept for stream consumers.".to_owned(),
+            ),
             End::Routed if self.remote == 0 => (
                 "routed",
                 format!(

@@ -2,20 +2,18 @@
 //! Puts copies of a message on store-and-forward queues: one for each member, with the ids of its queues there.
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::id::QueueId;
+use hind_model::id::{ConnectionId, QueueId};
 use hind_model::message::properties::{MOVED, ROUTED_ANYCAST, SCHEDULED_DELIVERY};
 use hind_model::message::{Message, Value};
 use smallvec::SmallVec;
 
-use super::balance::Sent;
 use super::members::ensure_queue;
 use crate::cluster::Cluster;
 use crate::cluster::binding::{RemoteBinding, without_routes};
 use crate::cluster::member::MemberId;
+use crate::cluster::registry::RoutingKey;
 use crate::routed::Routed;
 use crate::routing::Router;
-use crate::routing::named::reaches;
-use crate::settings::ClusteredSettings;
 use crate::turn::Turn;
 
 /// The remote queues that were selected for a message.
@@ -53,6 +51,20 @@ impl RemoteIds {
 }
 
 impl Forwards {
+    pub fn is_empty(&self) -> bool {
+        self.members.is_empty()
+    }
+
+    pub fn contains(&self, binding: &RemoteBinding) -> bool {
+        let mut members = self.members.iter().filter(|it| it.0 == binding.member);
+        members.any(|(_, it)| {
+            it.ids
+                .as_chunks()
+                .0
+                .contains(&binding.announced.id.to_be_bytes())
+        })
+    }
+
     pub fn add(&mut self, binding: &RemoteBinding) {
         match self.members.iter_mut().find(|it| it.0 == binding.member) {
             Some((_, ids)) => ids.add(binding),
@@ -62,27 +74,20 @@ impl Forwards {
 }
 
 impl Cluster {
-    /// The remote bindings among the ids that a member has named in a message, which then takes a further hop.
-    pub(crate) fn named_forwards(
-        &self,
-        settings: &ClusteredSettings,
-        message: &Message,
-        named: &[QueueId],
-    ) -> Forwards {
-        let mut forwards = Forwards::default();
-        for binding in named.iter().filter_map(|id| self.bindings.get(*id)) {
-            if reaches(settings, message, &binding.announced.address) {
-                forwards.add(binding);
+    /// Sets the positions of the round robins that a plan has advanced.
+    pub(in crate::routing) fn advance_namesakes(&self, positions: &[(RoutingKey, usize)]) {
+        for ((address, name), position) in positions {
+            if let Some(namesakes) = self.bindings.namesakes(address, name) {
+                namesakes.next.set(*position);
             }
         }
-        forwards
     }
 }
 
 /// Appends the copies for the members to `copies`. As in Artemis, a scheduled message waits on this node.
 pub(crate) fn route_forwards(
     router: &mut Router<'_>,
-    Sent { message, from, .. }: Sent<'_>,
+    (message, from): (&Message, Option<ConnectionId>),
     forwards: Forwards,
     scheduled: u64,
     copies: &mut Vec<Routed>,

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Routing in a cluster: taking in the bindings of the members, choosing between local and remote queues, and putting
+//! Routing in a cluster: taking in the bindings of the members, waiting for the grouping handler, and putting
 //! messages on store-and-forward queues.
 //!
 //! The bridges call [`members`] and [`inbound`]. The router calls the rest, and skips all of it while there are no members.
 
-pub(crate) mod balance;
 pub(crate) mod forward;
 pub(crate) mod groups;
 pub(crate) mod inbound;

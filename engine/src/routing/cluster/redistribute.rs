@@ -13,8 +13,11 @@ use hind_model::time::Instant;
 use smallvec::SmallVec;
 
 use crate::cluster::Cluster;
+use crate::cluster::binding::RemoteBinding;
 use crate::cluster::member::MemberId;
+use crate::cluster::outbound::routing_name;
 use crate::cluster::redistribution::Stall;
+use crate::cluster::registry::Namesakes;
 use crate::context::Context;
 use crate::paging::search::forget_left_behind;
 use crate::queue::Queue;
@@ -22,6 +25,7 @@ use crate::queue::redistributor::Demand;
 use crate::routed::Routed;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
+use crate::routing::plan::balance::routing_of;
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -34,6 +38,31 @@ const WINDOW_BYTES: u64 = 8 << 20;
 const STALL_MAX: Duration = Duration::from_secs(5);
 
 impl Cluster {
+    /// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
+    /// reachable and have consumers.
+    fn redistribution_targets<'a>(
+        &'a self,
+        state: &'a State,
+        queue: &'a Queue,
+    ) -> impl Iterator<Item = &'a RemoteBinding> {
+        let namesakes = self.namesakes_of(queue).into_iter();
+        let bindings = namesakes.flat_map(|it| self.bindings.of(it));
+        bindings.filter(move |binding| {
+            !binding.consumers.is_empty()
+                && binding.announced.precedence >= self.precedence_of(queue)
+                && self.is_reachable(binding)
+                && self
+                    .member_of(binding)
+                    .is_some_and(|it| it.takes_redistributed())
+                && routing_of(state, binding, Some(queue.routing())) == queue.routing()
+        })
+    }
+
+    fn namesakes_of<'a>(&'a self, queue: &Queue) -> Option<&'a Namesakes> {
+        self.bindings
+            .namesakes(queue.address_name(), routing_name(queue))
+    }
+
     /// Notes that a remote queue or its consumers are about to change.
     pub(super) fn note_remote_change(&mut self, state: &mut State, binding: QueueId) {
         let Some(announced) = self.bindings.get(binding).map(|it| &it.announced) else {

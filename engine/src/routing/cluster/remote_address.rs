@@ -58,7 +58,7 @@ pub(crate) fn reaches_remote_anycast(cluster: &Cluster, address: &Arc<str>) -> b
 }
 
 /// Whether new anycast messages may go to a binding. A reply must reach its temporary queue even without load balancing.
-pub(super) fn takes_anycast(cluster: &Cluster, binding: &RemoteBinding) -> bool {
+pub(crate) fn takes_anycast(cluster: &Cluster, binding: &RemoteBinding) -> bool {
     let member = cluster.member_of(binding);
     member.is_some_and(|member| member.shares_load() || binding.announced.is_temporary())
 }

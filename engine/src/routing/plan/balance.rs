@@ -4,40 +4,23 @@
 //! A message goes to one queue of each routing name in the cluster: to one anycast queue of its address, and to one
 //! multicast queue of each name. A subscription that exists on one node only therefore gets every message.
 
-use std::sync::Arc;
-
 use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
-use hind_model::id::{ConnectionId, QueueId};
-use hind_model::message::Message;
+use hind_model::id::QueueId;
 use smallvec::SmallVec;
 
-use super::forward::Forwards;
-use super::remote_address::takes_anycast;
+use super::choose::takes;
+use super::view::View;
+use super::{Planner, Sent};
 use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::outbound::{is_announced, routing_name};
 use crate::cluster::registry::{Namesakes, RoutingKey};
-use crate::context::Context;
-use crate::paging::PageStore;
 use crate::queue::{Queue, WithPublisher};
 use crate::routed::Chosen;
-use crate::routing::Target;
-use crate::routing::choose::{has_capacity, takes};
+use crate::routing::cluster::forward::Forwards;
+use crate::routing::cluster::remote_address::takes_anycast;
 use crate::state::State;
-
-/// A message that is being routed.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Sent<'a> {
-    pub message: &'a Message,
-    pub target: Target,
-    pub routing: Option<RoutingType>,
-    pub from: Option<ConnectionId>,
-    /// The local queues of full addresses are left out.
-    pub overflows: bool,
-    /// A producer sends it now, so the policy `DROP` of another node's full address applies.
-    pub is_judged: bool,
-}
 
 /// A queue that accepts a message.
 #[derive(Clone, Copy, Debug)]
@@ -57,68 +40,67 @@ pub(crate) struct Candidates<'a> {
     namesakes: &'a Namesakes,
 }
 
-impl Cluster {
-    /// Selects the remote queues for a message, and removes from `chosen` the local queues that they replace.
-    pub(in crate::routing) fn balance(
-        &self,
-        cx: &mut Context,
-        pages: &PageStore,
-        sent: Sent<'_>,
-        chosen: &mut Chosen,
-    ) -> Forwards {
-        let mut forwards = Forwards::default();
+/// The positions of round robins that a plan has advanced. The first `earlier` are those of other copies of the message.
+#[derive(Debug)]
+pub(super) struct Positions<'a> {
+    advanced: &'a mut Vec<(RoutingKey, usize)>,
+    earlier: usize,
+}
+
+impl<'a> Positions<'a> {
+    pub fn new(advanced: &'a mut Vec<(RoutingKey, usize)>) -> Self {
+        Self {
+            earlier: advanced.len(),
+            advanced,
+        }
+    }
+}
+
+impl Planner<'_> {
+    /// Adds the remote queues for a message, and removes from `chosen` the local queues that they replace.
+    pub(super) fn balance(&mut self, sent: Sent<'_>, chosen: &mut Chosen, nodes: &mut Forwards) {
+        let (view, mut positions) = (&self.view, Positions::new(&mut self.advances.namesakes));
         let mut replaced: SmallVec<[QueueId; 4]> = SmallVec::new();
-        let examined = self.visit_candidates(cx, pages, sent, |candidates| {
-            match candidates.pick(self, sent) {
-                Some(Candidate::Remote(binding)) if self.drops(binding, sent) => {
-                    forwards.has_dropped = true;
+        self.advances.work += view.visit_candidates(sent, |candidates| {
+            match candidates.pick(view.cluster, sent, &mut positions) {
+                Some(Candidate::Remote(binding)) if sent.is_dropped_by(view.cluster, binding) => {
+                    nodes.has_dropped = true
                 }
                 Some(Candidate::Remote(binding)) => {
-                    forwards.add(binding);
+                    nodes.add(binding);
                     replaced.extend(candidates.local().map(Queue::id));
                 }
-                _ => {}
+                Some(Candidate::Local(_)) | None => {}
             }
         });
-        cx.state.work.spend_each(examined);
         if !replaced.is_empty() {
             replaced.sort_unstable();
-            chosen.remove(&replaced, &cx.state.queues);
+            chosen.remove(&replaced, &view.cx.state.queues);
         }
-        forwards
     }
+}
 
-    pub(crate) fn drops(&self, binding: &RemoteBinding, sent: Sent<'_>) -> bool {
-        binding.announced.is_dropping && sent.is_judged && self.is_reachable(binding)
+impl Sent<'_> {
+    /// Whether the address of a remote queue is full, and would drop the message.
+    pub fn is_dropped_by(self, cluster: &Cluster, binding: &RemoteBinding) -> bool {
+        binding.announced.is_dropping && self.is_judged && cluster.is_reachable(binding)
     }
+}
 
+impl View<'_> {
     /// Calls `visit` for each routing name under which a remote queue accepts the message. Returns the number of remote queues
     /// that were examined.
-    pub(crate) fn visit_candidates(
+    pub fn visit_candidates(
         &self,
-        cx: &Context,
-        pages: &PageStore,
-        sent: Sent<'_>,
-        visit: impl FnMut(&Candidates<'_>),
-    ) -> usize {
-        let address = cx.state.addresses.get(sent.target.address);
-        let named = sent.target.queue.and_then(|id| cx.state.queues.get(id));
-        address.map_or(0, |it| {
-            self.visit_candidates_on(cx, pages, (&it.record.name, named), sent, visit)
-        })
-    }
-
-    /// [`Cluster::visit_candidates`] for an address, and the queue of an FQQN, that need not exist here.
-    pub(crate) fn visit_candidates_on(
-        &self,
-        cx: &Context,
-        pages: &PageStore,
-        (address, named): (&Arc<str>, Option<&Queue>),
         sent: Sent<'_>,
         mut visit: impl FnMut(&Candidates<'_>),
     ) -> usize {
+        let Some(address) = self.address(sent.target.address).map(|it| &it.record.name) else {
+            return 0;
+        };
+        let (cx, named) = (self.cx, sent.target.queue.and_then(|id| self.queue(id)));
         let mut examined = 0;
-        for (key, namesakes) in self.bindings.reach(address) {
+        for (key, namesakes) in self.cluster.bindings.reach(address) {
             examined += namesakes.bindings.len();
             // A wildcard must not take the messages of the broker's own addresses to other nodes.
             if key.0 != *address && !is_announced(&cx.settings, address)
@@ -141,63 +123,19 @@ impl Cluster {
                     routing: *routing,
                     namesakes,
                 };
-                if candidates.collect(cx, pages, self, sent, named) {
+                if candidates.collect(self, sent, named) {
                     visit(&candidates);
                 }
             }
         }
         examined
     }
-
-    /// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
-    /// reachable and have consumers.
-    pub(crate) fn redistribution_targets<'a>(
-        &'a self,
-        state: &'a State,
-        queue: &'a Queue,
-    ) -> impl Iterator<Item = &'a RemoteBinding> {
-        let namesakes = self.namesakes_of(queue).into_iter();
-        let bindings = namesakes.flat_map(|it| self.bindings.of(it));
-        bindings.filter(move |binding| {
-            !binding.consumers.is_empty()
-                && binding.announced.precedence >= self.precedence_of(queue)
-                && self.is_reachable(binding)
-                && self
-                    .member_of(binding)
-                    .is_some_and(|it| it.takes_redistributed())
-                && routing_of(state, binding, Some(queue.routing())) == queue.routing()
-        })
-    }
-
-    fn namesakes_of<'a>(&'a self, queue: &Queue) -> Option<&'a Namesakes> {
-        let name: &Arc<str> = routing_name(queue);
-        self.bindings.namesakes(queue.address_name(), name)
-    }
 }
 
 impl<'a> Candidates<'a> {
-    /// The candidates that there would be with these further local queues.
-    pub fn with_local<'b>(&'b self, new: impl Iterator<Item = &'b Queue>) -> Candidates<'b> {
-        let (local, remote) = self.queues.split_at(self.local().count());
-        let all = local.iter().copied().chain(new.map(Candidate::Local));
-        Candidates {
-            queues: all.chain(remote.iter().copied()).collect(),
-            key: self.key,
-            routing: self.routing,
-            namesakes: self.namesakes,
-        }
-    }
-
     /// Adds the queues of one routing type, or with `named` only those with its name. Returns whether one is remote.
-    fn collect(
-        &mut self,
-        cx: &'a Context,
-        pages: &'a PageStore,
-        cluster: &'a Cluster,
-        sent: Sent<'_>,
-        named: Option<&'a Queue>,
-    ) -> bool {
-        let routing = self.routing;
+    fn collect(&mut self, view: &'a View<'_>, sent: Sent<'_>, named: Option<&'a Queue>) -> bool {
+        let (cx, cluster, routing) = (view.cx, view.cluster, self.routing);
         let publisher = || cx.clients.get(sent.from?)?.client_id();
         let message = sent.message;
         let fields = WithPublisher { message, publisher };
@@ -215,19 +153,20 @@ impl<'a> Candidates<'a> {
             return false;
         }
         let (address, name) = self.key;
-        let queues = &cx.state.queues;
         let only = named.or_else(|| {
-            queues
-                .named(name)
+            view.queue_named(name)
                 .filter(|_| routing == RoutingType::Multicast)
         });
         let all = (only.is_none() && routing == RoutingType::Anycast)
-            .then(|| cx.state.addresses.named(address));
-        let all = all.flatten().into_iter().flat_map(|it| &it.queues);
-        let local = all.filter_map(|id| queues.get(*id)).chain(only);
+            .then(|| view.address_named(address));
+        let local = all
+            .flatten()
+            .into_iter()
+            .flat_map(|it| view.queues_on(it))
+            .chain(only);
         let local = local.filter(|queue| {
             *queue.address_name() == *address
-                && (!sent.overflows || has_capacity(cx, pages, queue.address_id()))
+                && sent.fits(view, queue)
                 && takes(cx, queue, message, Some(routing), sent.from)
         });
         self.queues.insert_many(0, local.map(Candidate::Local));
@@ -243,22 +182,29 @@ impl<'a> Candidates<'a> {
     }
 
     /// The next queue of the highest precedence, round-robin: one that is in demand; else a local one; else one whose member is connected; else any.
-    pub fn pick(&self, cluster: &Cluster, sent: Sent<'_>) -> Option<Candidate<'a>> {
+    pub(super) fn pick(
+        &self,
+        cluster: &Cluster,
+        sent: Sent<'_>,
+        positions: &mut Positions<'_>,
+    ) -> Option<Candidate<'a>> {
         if let [only] = self.queues[..] {
             return Some(only);
         }
-        let best = self.best(cluster, sent, self.position())?;
-        self.namesakes.next.set(best + 1);
+        let advanced = positions.advanced[..positions.earlier]
+            .iter()
+            .rfind(|it| it.0 == *self.key);
+        let best = self.best(
+            cluster,
+            sent,
+            advanced.map_or(self.namesakes.next.get(), |it| it.1),
+        )?;
+        positions.advanced.push((self.key.clone(), best + 1));
         Some(self.queues[best])
     }
 
-    /// The position of the round robin.
-    pub fn position(&self) -> usize {
-        self.namesakes.next.get()
-    }
-
-    /// The index of the queue that [`Candidates::pick`] returns at that position.
-    pub fn best(&self, cluster: &Cluster, sent: Sent<'_>, first: usize) -> Option<usize> {
+    /// The index of the best queue, from `first` on.
+    fn best(&self, cluster: &Cluster, sent: Sent<'_>, first: usize) -> Option<usize> {
         let count = self.queues.len();
         let balancing = self.queues.iter().find_map(|it| match it {
             Candidate::Remote(binding) => Some(cluster.member_of(binding)?.balancing),
@@ -266,9 +212,9 @@ impl<'a> Candidates<'a> {
         })?;
         let rank = |candidate: Candidate<'_>| match (candidate, balancing) {
             (Candidate::Local(_), MessageLoadBalancing::Strict) => 0,
-            (Candidate::Local(queue), _) if has_consumer(queue, sent) => 0,
+            (Candidate::Local(queue), _) if sent.is_wanted_on(queue) => 0,
             (Candidate::Local(_), _) => 1,
-            (Candidate::Remote(binding), _) if cluster.drops(binding, sent) => 4,
+            (Candidate::Remote(binding), _) if sent.is_dropped_by(cluster, binding) => 4,
             (Candidate::Remote(binding), _) if !cluster.is_reachable(binding) => 3,
             (Candidate::Remote(_), MessageLoadBalancing::Strict) => 0,
             (Candidate::Remote(_), MessageLoadBalancing::Off) => 2,
@@ -301,15 +247,13 @@ impl<'a> Candidates<'a> {
     }
 }
 
-fn has_consumer(queue: &Queue, sent: Sent<'_>) -> bool {
-    let origin = sent.from.unwrap_or_default();
-    let mut consumers = queue.consumers().iter();
-    consumers.any(|(key, consumer)| consumer.takes(sent.message, origin, key.0))
-}
-
 /// The routing type of a remote queue. Where Artemis leaves it open, it is taken to be that of the local queue of the same
 /// name, or else that of the message.
-fn routing_of(state: &State, binding: &RemoteBinding, asked: Option<RoutingType>) -> RoutingType {
+pub(crate) fn routing_of(
+    state: &State,
+    binding: &RemoteBinding,
+    asked: Option<RoutingType>,
+) -> RoutingType {
     let announced = &binding.announced;
     let local = || {
         let queue = state.queues.named(&announced.address)?;

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Where a message comes from, and the rules of routing that follow from that.
+
+/// Where a message that is being routed comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Origin {
+    /// A send or a commit of a client, its will, or an operator's send.
+    Client,
+    /// A bridge or a federation, which keeps a message that is refused.
+    Link,
+    /// Another node of the cluster, which has confirmed it to its producer.
+    Node,
+    /// A divert's copy of a message that may be dropped itself.
+    Diverted,
+    /// The history of the address that it goes to.
+    Replay,
+    /// It is dead or has expired.
+    DeadLetter,
+    /// An operator moves or copies it to another address.
+    Moved,
+    /// An operator sends it back to an address that has had it.
+    Retry,
+    /// The broker has made it: a notification, or the copy of a retained or retroactive message.
+    Broker,
+    /// The source of a mirror.
+    Mirror,
+    /// The other broker of the pair, after a split brain.
+    Merge,
+}
+
+/// What a full address does with a message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum WhenFull {
+    /// Its policy applies, and so does the policy `DROP` on other nodes.
+    Policy,
+    /// It pages the message, whatever its policy.
+    Page,
+    /// It takes the message beyond its limit, unless its policy is `PAGE`.
+    Take,
+}
+
+/// When a message enters the history of its address.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Recorded {
+    Always,
+    /// Only if it has a destination. Otherwise it is dropped or stays where it is.
+    IfPlaced,
+    /// A history has it already, or it is no published message.
+    Never,
+}
+
+impl Origin {
+    /// Whether diverts apply to a message that names no queue ids. `is_fqqn`: its target is one queue.
+    pub const fn passes_diverts(self, is_fqqn: bool) -> bool {
+        match self {
+            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::DeadLetter | Self::Moved | Self::Retry => true,
+            Self::Broker => !is_fqqn,
+            Self::Mirror | Self::Merge => false,
+        }
+    }
+
+    /// The origin of a divert's copy. The copy of a message that must not be dropped is not dropped either.
+    pub const fn of_copy(self) -> Self {
+        match self {
+            Self::Client | Self::Link | Self::Diverted | Self::Replay | Self::Broker => {
+                Self::Diverted
+            }
+            Self::Retry => Self::Moved,
+            Self::Node | Self::DeadLetter | Self::Moved | Self::Mirror | Self::Merge => self,
+        }
+    }
+
+    pub const fn when_full(self) -> WhenFull {
+        match self {
+            Self::Client | Self::Link | Self::Diverted | Self::Replay => WhenFull::Policy,
+            Self::Node | Self::Mirror => WhenFull::Page,
+            Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Merge => {
+                WhenFull::Take
+            }
+        }
+    }
+
+    /// Whether queues on other nodes may get the message.
+    pub const fn is_balanced(self) -> bool {
+        match self {
+            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::DeadLetter | Self::Moved | Self::Retry => true,
+            Self::Broker | Self::Mirror | Self::Merge => false,
+        }
+    }
+
+    pub const fn recorded(self) -> Recorded {
+        match self {
+            Self::Client | Self::Link | Self::Diverted | Self::Mirror | Self::Merge => {
+                Recorded::Always
+            }
+            Self::DeadLetter | Self::Moved => Recorded::IfPlaced,
+            Self::Node | Self::Replay | Self::Retry | Self::Broker => Recorded::Never,
+        }
+    }
+
+    /// Whether it counts as sent: the logging plugin reports it, and `send-to-dla-on-no-route` applies. That does not apply to a
+    /// dead letter, because two addresses that name each other would loop.
+    pub const fn is_sent(self) -> bool {
+        match self {
+            Self::Client | Self::Link | Self::Node | Self::Diverted => true,
+            Self::Replay | Self::DeadLetter | Self::Moved | Self::Retry => false,
+            Self::Broker | Self::Mirror | Self::Merge => false,
+        }
+    }
+
+    /// Whether another broker has routed it already, so that it keeps its expiry and its headers.
+    pub const fn is_replica(self) -> bool {
+        match self {
+            Self::Mirror | Self::Merge => true,
+            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => false,
+            Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker => false,
+        }
+    }
+
+    /// Whether its duplicate id enters the cache of its address.
+    pub const fn leaves_duplicate_id(self) -> bool {
+        match self {
+            Self::Diverted | Self::Mirror => false,
+            Self::Client | Self::Link | Self::Node | Self::Replay | Self::DeadLetter => true,
+            Self::Moved | Self::Retry | Self::Broker | Self::Merge => true,
+        }
+    }
+
+    /// Whether mirrors get an event for it. A merge brings the events along, as messages of the mirrors' queues.
+    pub const fn is_mirrored(self) -> bool {
+        match self {
+            Self::Merge => false,
+            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Mirror => true,
+        }
+    }
+}

@@ -1,0 +1,391 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Carries out a [`Plan`]: creates what it needs, and reserves the places of the message and its copies.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
+use hind_model::message::Message;
+use hind_model::security::permissions::Permission;
+
+use super::Router;
+use super::cluster::forward::route_forwards;
+use super::origin::{Origin, WhenFull};
+use super::plan::groups::is_grouped;
+use super::plan::view::{Creation, Creator, View};
+use super::plan::{
+    Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
+};
+use crate::context::Context;
+use crate::flow_control::address_full::{is_cluster_link, note_dropped};
+use crate::incident::Incident;
+use crate::notice::Notice;
+use crate::routed::{Routed, duplicate_record};
+use crate::turn::Turn;
+
+impl Router<'_> {
+    #[inline]
+    pub(crate) fn view(&self) -> View<'_> {
+        View::new(self.cx, self.pages, self.cluster, &self.own.diverts)
+    }
+
+    /// The result of `decide`, after all addresses and queues that it needs have been created.
+    ///
+    /// # Errors
+    /// Those of `decide`, or the session may not create one of them.
+    pub(crate) fn decide_for<T>(
+        &mut self,
+        client: (ConnectionId, SessionId),
+        turn: &mut Turn<'_>,
+        decide: impl Fn(&mut View<'_>) -> Result<T, Refusal>,
+    ) -> Result<T, Refusal> {
+        loop {
+            let mut view = self.view();
+            let result = decide(&mut view);
+            let Some(creations) = view.into_creations() else {
+                return result;
+            };
+            for creation in creations {
+                self.create_for(client, creation, turn)?;
+            }
+        }
+    }
+
+    /// As [`Self::decide_for`], where only the broker creates.
+    pub(crate) fn decide<T>(
+        &mut self,
+        turn: &mut Turn<'_>,
+        decide: impl Fn(&mut View<'_>) -> T,
+    ) -> T {
+        loop {
+            let mut view = self.view();
+            let result = decide(&mut view);
+            let Some(creations) = view.into_creations() else {
+                return result;
+            };
+            creations.into_iter().for_each(|it| self.create(it, turn));
+        }
+    }
+
+    fn create_for(
+        &mut self,
+        (from, session): (ConnectionId, SessionId),
+        creation: Creation,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        match creation {
+            Creation::Address {
+                name,
+                routing,
+                creator: Creator::Client,
+            } => {
+                self.cx
+                    .authorize(from, session, Permission::CreateAddress, &name)?;
+                self.ensure_address(Some(from), &name, &[routing], true, turn);
+            }
+            Creation::Queue {
+                address,
+                name,
+                routing,
+                filter,
+                creator: Creator::Client,
+            } => {
+                let id = self
+                    .cx
+                    .state
+                    .addresses
+                    .id(&address)
+                    .ok_or(Refusal::AddressMissing(address))?;
+                self.auto_create_queue(from, session, name, (id, routing), &filter, turn)?;
+            }
+            creation => self.create(creation, turn),
+        }
+        Ok(())
+    }
+
+    #[cold]
+    fn create(&mut self, creation: Creation, turn: &mut Turn<'_>) {
+        match creation {
+            Creation::Address { name, routing, .. } => {
+                self.ensure_address(None, &name, &[routing], true, turn);
+            }
+            Creation::Remote(name) => self.cluster.adopt_address(self.cx, &name, turn),
+            Creation::Bound(name) => {
+                let id = self.ensure_address(None, &name, &[RoutingType::Multicast], true, turn);
+                if let Some(address) = self.cx.state.addresses.get_mut(id) {
+                    address.unused_since = Some(turn.now.wall);
+                }
+            }
+            Creation::Queue {
+                address,
+                name,
+                routing,
+                filter,
+                ..
+            } => {
+                // An earlier creation may have caused this one, through a divert of notifications or a retroactive address.
+                let address = self.cx.state.addresses.id(&address);
+                if let Some(address) =
+                    address.filter(|_| self.cx.state.queues.named(&name).is_none())
+                {
+                    self.create_broker_queue(address, &name, routing, &filter, turn);
+                }
+            }
+        }
+    }
+
+    /// Assigns an id to a message, and plans its destinations. The plan must be placed or dropped before anything else changes.
+    #[inline]
+    pub(crate) fn plan(
+        &mut self,
+        message: Arc<Message>,
+        arrival: Arrival,
+        turn: &mut Turn<'_>,
+    ) -> Plan {
+        self.plan_onto(message, arrival, None, turn)
+    }
+
+    /// As [`Self::plan`]. With `queues`, another broker has chosen them.
+    pub(crate) fn plan_onto(
+        &mut self,
+        mut message: Arc<Message>,
+        mut arrival: Arrival,
+        queues: Option<&[QueueId]>,
+        turn: &mut Turn<'_>,
+    ) -> Plan {
+        let matches = self.own.fan_outs.take_matches(arrival.from, &message);
+        let id = MessageId(self.cx.new_id(turn));
+        let settings = self
+            .cx
+            .state
+            .addresses
+            .get(arrival.target.address)
+            .map(|it| &*it.settings);
+        let named = prepare(
+            Arc::make_mut(&mut message),
+            id,
+            settings,
+            arrival,
+            turn.now.wall,
+        );
+        if (named.is_some() || !self.cluster.members.is_empty())
+            && arrival.origin == Origin::Client
+            && arrival
+                .from
+                .is_some_and(|from| is_cluster_link(self.cx, from))
+        {
+            arrival.origin = Origin::Node;
+        }
+        if is_grouped(&self.cx.settings, &message) {
+            self.cluster.check_decider();
+        }
+        loop {
+            let mut planner = Planner::new(self.view(), turn.now);
+            let first = planner.route(
+                message,
+                arrival,
+                named.as_deref().or(queues),
+                matches.as_ref(),
+            );
+            let Planner { view, advances, .. } = planner;
+            let has_missed_cache = view.has_missed_cache.get();
+            let Some(creations) = view.into_creations() else {
+                if has_missed_cache {
+                    cache_reach(self.cx, &first);
+                }
+                return Plan { first, advances };
+            };
+            message = first.message;
+            creations.into_iter().for_each(|it| self.create(it, turn));
+        }
+    }
+
+    /// Plans and places a message. The caller commits its [records](Routed::records), and then [enqueues](Routed::enqueue) it.
+    #[inline]
+    pub(crate) fn route(
+        &mut self,
+        message: Arc<Message>,
+        arrival: Arrival,
+        turn: &mut Turn<'_>,
+    ) -> Routed {
+        let plan = self.plan(message, arrival, turn);
+        self.place(plan, turn)
+    }
+
+    /// Reserves the places of a plan's messages. The caller must commit their [records](Routed::records).
+    #[inline]
+    pub(crate) fn place(&mut self, plan: Plan, turn: &mut Turn<'_>) -> Routed {
+        self.advance(&plan.advances, turn);
+        let Hop {
+            message, arrival, ..
+        } = &plan.first;
+        let duplicate = duplicate_record(&self.cx.settings, message)
+            .filter(|_| arrival.origin.leaves_duplicate_id());
+        let mut routed = self.place_hop(plan.first, turn);
+        routed.duplicate = duplicate;
+        routed
+    }
+
+    #[inline]
+    fn advance(&mut self, advances: &Advances, turn: &mut Turn<'_>) {
+        for _ in 0..advances.ids {
+            self.cx.new_id(turn);
+        }
+        let state = &mut self.cx.state;
+        state.work.spend_each(advances.work);
+        self.own.diverts.next = advances.divert;
+        for (id, position) in &advances.anycast {
+            if let Some(address) = state.addresses.get_mut(*id) {
+                address.next_anycast = *position;
+            }
+        }
+        for (id, has_matched) in &advances.filters {
+            if let Some(queue) = state.queues.get_mut(*id) {
+                queue.count_filtered(*has_matched, turn.now.wall);
+            }
+        }
+        if !advances.namesakes.is_empty() || !advances.groups.is_empty() {
+            self.cluster.advance_namesakes(&advances.namesakes);
+            self.cluster
+                .assign_groups(self.cx, self.pages, &advances.groups, turn);
+        }
+    }
+
+    fn place_hop(&mut self, mut hop: Hop, turn: &mut Turn<'_>) -> Routed {
+        let (
+            Arrival {
+                target,
+                from,
+                origin,
+                ..
+            },
+            mut others,
+        ) = (hop.arrival, Vec::new());
+        if origin.is_sent() && !self.cx.plugins.is_empty() {
+            let is_dead_letter = hop.copies.last().is_some_and(|it| it.divert.is_none());
+            self.cx.log_routed(
+                hop.message.id,
+                !is_dead_letter && hop.has_destination(),
+                turn,
+            );
+        }
+        for copy in std::mem::take(&mut hop.copies) {
+            others.extend(self.place_copy(copy, turn));
+        }
+        if !hop.nodes.is_empty() {
+            let nodes = std::mem::take(&mut hop.nodes);
+            route_forwards(
+                self,
+                (&hop.message, from),
+                nodes,
+                hop.scheduled,
+                &mut others,
+                turn,
+            );
+        }
+        let history = match hop.history {
+            InHistory::No => None,
+            InHistory::Archived | InHistory::Stream => {
+                self.pages
+                    .history_place(self.cx, target.address, &hop.message, turn)
+            }
+        };
+        count(self.cx, &hop, history.is_some(), turn);
+        if self.cx.mirrors.is_on() && origin.is_mirrored() {
+            self.cx
+                .for_mirrors()
+                .mirror_message(self.pages, &hop, &mut others, turn);
+        }
+        let mut chosen = hop.queues;
+        chosen.is_moved = origin.when_full() == WhenFull::Page;
+        chosen.leave_out_settled(&self.cx.state.queues);
+        chosen.stage(self.cx);
+        Routed {
+            paged: chosen.take_paged(self.cx, turn),
+            message: hop.message,
+            logged: chosen.logged,
+            volatile: chosen.volatile,
+            scheduled: hop.scheduled,
+            duplicate: None,
+            history,
+            diverted: others,
+        }
+    }
+
+    fn place_copy(&mut self, copy: Copied, turn: &mut Turn<'_>) -> Option<Routed> {
+        match copy.hop {
+            Ok(hop) => return Some(self.place_hop(hop, turn)),
+            Err(NotCopied::Missing(routing)) => {
+                let address = self.cx.state.addresses.id(split_fqqn(&copy.to).0)?;
+                note_unrouted(self.cx, address, routing, false, turn);
+            }
+            Err(NotCopied::Passed) => {}
+            Err(NotCopied::Full(address)) => {
+                note_dropped(self.cx, address, Some(self.cx.fill(address)), turn)
+            }
+        }
+        None
+    }
+}
+
+/// Lets the next plans for these addresses find their queues at once.
+#[cold]
+fn cache_reach(cx: &mut Context, hop: &Hop) {
+    cx.state.addresses.reach(hop.arrival.target.address);
+    for copy in hop.copies.iter().filter_map(|it| it.hop.as_ref().ok()) {
+        cache_reach(cx, copy);
+    }
+}
+
+/// Counts a message at its address. `is_kept`: a history has it.
+#[inline]
+fn count(cx: &mut Context, hop: &Hop, is_kept: bool, turn: &mut Turn<'_>) {
+    let id = hop.arrival.target.address;
+    if hop.is_taken {
+        cx.state
+            .addresses
+            .count_incident(id, Incident::Diverted, turn.now.wall);
+    }
+    match hop.outcome {
+        Outcome::Placed => cx
+            .state
+            .addresses
+            .get_mut(id)
+            .into_iter()
+            .for_each(|it| it.routed += 1),
+        Outcome::Dropped => note_dropped(cx, id, Some(cx.fill(id)), turn),
+        Outcome::NoDestination => {
+            let is_expected = is_kept || hop.message.published.is_some();
+            note_unrouted(cx, id, hop.arrival.routing, is_expected, turn);
+        }
+    }
+}
+
+/// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
+/// on temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a deleted temporary
+/// topic is among the last. `is_expected`: the message is from MQTT, or a history keeps it.
+pub(crate) fn note_unrouted(
+    cx: &mut Context,
+    id: AddressId,
+    routing: Option<RoutingType>,
+    is_expected: bool,
+    turn: &mut Turn<'_>,
+) {
+    let (addresses, settings) = (&mut cx.state.addresses, &cx.settings);
+    addresses.count_incident(id, Incident::Unrouted, turn.now.wall);
+    let Some(address) = addresses.get_mut(id) else {
+        return;
+    };
+    address.unrouted += 1;
+    address.last_unrouted = Some((turn.now.wall, routing));
+    let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
+    let is_notification = address.record.name == settings.management.notification_address;
+    let is_expected = is_expected || is_topic || is_notification || address.record.temporary;
+    if address.unrouted == 1 && !is_expected {
+        turn.notices.push(Notice::Unrouted {
+            address: address.record.name.clone(),
+        });
+    }
+}

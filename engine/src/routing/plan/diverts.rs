@@ -1,0 +1,236 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The copies that diverts make of a message. They become durable in one unit with it.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::AddressId;
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
+use smallvec::{SmallVec, smallvec};
+
+use super::view::View;
+use super::{Arrival, Copied, Hop, NotCopied, Planner};
+use crate::address::divert::{Divert, DivertRouting, round_robin};
+use crate::routing::Target;
+use crate::routing::address_stamps::stamp_copy;
+use crate::routing::origin::WhenFull;
+
+/// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
+/// it has reached.
+const COPIES_MAX: u64 = 1_000;
+
+/// What lies between the first address of a message and the one that is being planned.
+#[derive(Debug, Default)]
+pub(super) struct Path {
+    diverts: Vec<Arc<Divert>>,
+    /// The addresses whose queues get the message.
+    addresses: Vec<AddressId>,
+}
+
+/// The addresses whose policies judge a send.
+#[derive(Debug, Default)]
+pub(crate) struct Judges {
+    /// Those that diverts may forward it to, with any position of their round robin.
+    pub forwarding: SmallVec<[AddressId; 4]>,
+    /// A divert accepts it.
+    pub is_diverted: bool,
+}
+
+impl Planner<'_> {
+    /// Appends the copies that the diverts of an address make, and returns whether those are exclusive. A message never passes
+    /// the same divert twice, and never returns to an address whose queues get it.
+    pub(super) fn divert(
+        &mut self,
+        message: &Message,
+        arrival: Arrival,
+        copies: &mut Vec<Copied>,
+    ) -> bool {
+        let address = self
+            .view
+            .address(arrival.target.address)
+            .filter(|_| self.advances.ids < COPIES_MAX);
+        let Some(name) = address.map(|it| Arc::clone(&it.record.name)) else {
+            return false;
+        };
+        let (mut diverts, is_exclusive) = self.view.diverts_for(&name, message, &self.path.diverts);
+        if diverts.is_empty() {
+            return false;
+        }
+        if !is_exclusive {
+            round_robin(&mut self.advances.divert, &mut diverts);
+            self.path.addresses.push(arrival.target.address);
+        }
+        for divert in diverts {
+            self.path.diverts.push(Arc::clone(&divert));
+            for to in &divert.deployment.forwarding {
+                let hop = self.forward((message, &name), arrival, &divert, to);
+                copies.push(Copied {
+                    divert: Some(Arc::clone(&divert)),
+                    to: Arc::clone(to),
+                    hop,
+                });
+            }
+            self.path.diverts.pop();
+        }
+        if !is_exclusive {
+            self.path.addresses.pop();
+        }
+        is_exclusive
+    }
+
+    fn forward(
+        &mut self,
+        (message, address): (&Message, &str),
+        arrival: Arrival,
+        divert: &Divert,
+        to: &Arc<str>,
+    ) -> Result<Hop, NotCopied> {
+        let (routing, origin) = (
+            routing_after(divert, arrival.routing),
+            arrival.origin.of_copy(),
+        );
+        let target = self
+            .view
+            .forwarding_target(to, routing)
+            .ok_or(NotCopied::Missing(routing))?;
+        if self.path.addresses.contains(&target.address) {
+            return Err(NotCopied::Passed);
+        }
+        if origin.when_full() == WhenFull::Policy
+            && self.view.drops(target.address)
+            && !self.view.overflows(target, false)
+        {
+            return Err(NotCopied::Full(target.address));
+        }
+        let mut copy = copy_of(message, address, divert, Arc::clone(to));
+        stamp_copy(
+            self.view.cx,
+            address,
+            arrival.from,
+            &mut copy,
+            self.now.wall,
+        );
+        Ok(self.route_copy(
+            copy,
+            Arrival {
+                target,
+                routing,
+                origin,
+                ..arrival
+            },
+        ))
+    }
+}
+
+impl View<'_> {
+    /// The diverts of an address that accept a message, and whether they are exclusive. If one is, the others are left out.
+    fn diverts_for(
+        &self,
+        address: &str,
+        message: &Message,
+        passed: &[Arc<Divert>],
+    ) -> (Vec<Arc<Divert>>, bool) {
+        let mut diverts = self.diverts.of(address);
+        diverts.retain(|divert| {
+            !passed.iter().any(|it| Arc::ptr_eq(it, divert)) && divert.accepts(message)
+        });
+        let is_exclusive = diverts.iter().any(|it| it.deployment.exclusive);
+        diverts.retain(|it| it.deployment.exclusive == is_exclusive);
+        (diverts, is_exclusive)
+    }
+
+    /// Follows the diverts of a message before it is admitted: a full forwarding address blocks or refuses its sender.
+    ///
+    /// # Errors
+    /// The message would be lost for want of a queue. As in Artemis, that includes a copy that has a routing type and whose
+    /// destination cannot be created.
+    pub fn judges(
+        &mut self,
+        message: &Message,
+        target: Target,
+        routing: Option<RoutingType>,
+    ) -> Result<Judges, Refusal> {
+        let mut seen: SmallVec<[_; 4]> = smallvec![(target.address, routing)];
+        let (mut next, mut is_diverted) = (0, false);
+        while let Some((id, routing)) = seen.get(next).copied() {
+            next += 1;
+            let diverts = self
+                .address(id)
+                .map(|it| self.diverts_for(&it.record.name, message, &[]).0);
+            for divert in diverts.into_iter().flatten() {
+                is_diverted = true;
+                let routing = routing_after(&divert, routing);
+                for name in &divert.deployment.forwarding {
+                    let to = self.forwarding_target(name, routing);
+                    let is_missing =
+                        routing.is_some() && to.is_none_or(|it| self.lacks_queue(it, routing));
+                    if is_missing && !self.has_bindings(split_fqqn(name).0) {
+                        return Err(Refusal::AddressMissing(Arc::clone(name)));
+                    }
+                    let new = to.filter(|to| seen.iter().all(|it| it.0 != to.address));
+                    seen.extend(new.map(|it| (it.address, routing)));
+                }
+            }
+        }
+        if !is_diverted && self.would_lose(target, routing) {
+            return Err(Refusal::AddressMissing(Arc::clone(&message.address)));
+        }
+        let forwarding = seen[1..].iter().map(|it| it.0).collect();
+        Ok(Judges {
+            forwarding,
+            is_diverted,
+        })
+    }
+}
+
+/// The routing type of the divert's copy of a message that has `routing`.
+fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
+    match divert.deployment.routing {
+        DivertRouting::Strip => None,
+        DivertRouting::Pass => routing,
+        DivertRouting::Set(routing) => Some(routing),
+    }
+}
+
+/// The copy for the forwarding address, with properties that name its origin (manual, chapter Copied Message Properties).
+fn copy_of(original: &Message, reached: &str, divert: &Divert, forwarding: Arc<str>) -> Message {
+    let headers = &divert.deployment.headers;
+    let gathered = (!headers.is_empty()).then(|| original.gathered());
+    let message = gathered.as_ref().unwrap_or(original);
+    let asked = message.asked_routing().map(Value::Byte);
+    let mut replaced = vec![
+        properties::ORIGINAL_ADDRESS,
+        properties::ORIGINAL_QUEUE,
+        properties::ORIGINAL_MESSAGE_ID,
+    ];
+    let keeps = divert.deployment.routing == DivertRouting::Pass;
+    replaced.extend((!keeps).then_some(properties::ROUTING_TYPE));
+    replaced.extend(asked.map(|_| properties::ORIGINAL_ROUTING_TYPE));
+    replaced.extend(headers.iter().map(|(name, _)| &**name));
+    let mut properties = message.properties.without(&replaced);
+    let id = i64::try_from(message.id.0).unwrap_or(i64::MAX);
+    properties.push(properties::ORIGINAL_ADDRESS, Value::Text(reached));
+    properties.push(
+        properties::ORIGINAL_QUEUE,
+        Value::Text(&divert.deployment.name),
+    );
+    properties.push(properties::ORIGINAL_MESSAGE_ID, Value::Long(id));
+    if let Some(asked) = asked {
+        properties.push(properties::ORIGINAL_ROUTING_TYPE, asked);
+    }
+    if let DivertRouting::Set(routing) = divert.deployment.routing {
+        let routing = i8::from(routing == RoutingType::Anycast);
+        properties.push(properties::ROUTING_TYPE, Value::Byte(routing));
+    }
+    for (name, value) in headers {
+        properties.push(name, Value::Text(value));
+    }
+    Message {
+        address: forwarding,
+        properties: properties.finish(),
+        ..message.clone()
+    }
+}

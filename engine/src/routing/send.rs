@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Admits and stores what a client or a link sends outside a transaction.
+
+use std::sync::Arc;
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+
+use super::fan_out::is_wide;
+use super::origin::Origin;
+use super::plan::{Arrival, Hop, Outcome};
+use super::retain::retain;
+use super::stamp::stamp;
+use super::{Router, Target};
+use crate::address::full_policy::Verdict;
+use crate::flow_control::FlowControl;
+use crate::incident::Incident;
+use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
+use crate::routed::is_duplicate;
+use crate::turn::{Turn, Unit};
+
+/// The session that sends a message, and whether it is a client's or a link's.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sender {
+    pub from: ConnectionId,
+    pub session: SessionId,
+    pub origin: Origin,
+}
+
+impl Sender {
+    pub const fn client(from: ConnectionId, session: SessionId) -> Self {
+        Self {
+            from,
+            session,
+            origin: Origin::Client,
+        }
+    }
+}
+
+impl Router<'_> {
+    /// Checks, routes and stores a message, atomically with the records in `unit`. A refused message is not stored.
+    pub(crate) fn send_with(
+        &mut self,
+        flow: &mut FlowControl,
+        sender: Sender,
+        send: Send,
+        mut unit: Unit,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let Sender {
+            from,
+            session,
+            origin,
+        } = sender;
+        if let Some(packet) = send.packet
+            && is_duplicate_packet(self.cx, from, packet, turn)?
+        {
+            return Ok(());
+        }
+        let target = self.target(from, session, &send, turn)?;
+        if send.retain {
+            self.cx
+                .state
+                .retained()
+                .admit(&send.message, self.cx.settings.limits.retained_bytes)?;
+        }
+        // A link moves a queue's message, maybe back to the site that it was sent to, or once for each queue of its address.
+        let duplicate = is_duplicate(&self.cx.state, &send.message)
+            && !(target.queue.is_some() && self.cx.is_site(from, session));
+        let verdict = match duplicate {
+            true => Verdict::Drop,
+            // Its plan tells that it would be dropped.
+            false if origin == Origin::Link && self.view().drops(target.address) => Verdict::Accept,
+            false => self.admit_send(flow, from, &send, target, turn)?,
+        };
+        if let Some(packet) = send.packet {
+            record_packet(self.cx, from, packet, &mut unit);
+        }
+        if verdict == Verdict::Drop {
+            if duplicate {
+                let addresses = &mut self.cx.state.addresses;
+                addresses.count_incident(target.address, Incident::Duplicate, turn.now.wall);
+                self.cx.wait_for_everything(from, turn);
+            }
+            self.cx.commit(Some(from), &unit, true, turn);
+            return Ok(());
+        }
+        self.accept(sender, send, target, unit, turn)
+    }
+
+    /// Applies the policies of the target's address and of the addresses that the message is diverted to.
+    ///
+    /// # Errors
+    /// One of them is full or lacks its queue.
+    pub(crate) fn admit_send(
+        &mut self,
+        flow: &mut FlowControl,
+        from: ConnectionId,
+        send: &Send,
+        target: Target,
+        turn: &mut Turn<'_>,
+    ) -> Result<Verdict, Refusal> {
+        let mut is_diverted = false;
+        if !self.own.diverts.is_empty() {
+            let judges = self.decide(turn, |view| {
+                view.judges(&send.message, target, send.routing)
+            })?;
+            for id in judges.forwarding {
+                if !self.view().drops(id) {
+                    flow.admit(self.cx, self.pages, from, id, turn)?;
+                }
+            }
+            is_diverted = judges.is_diverted;
+        }
+        if self.view().overflows(target, is_diverted) {
+            return Ok(Verdict::Accept);
+        }
+        flow.admit_message(
+            self.cx,
+            self.pages,
+            from,
+            &send.message,
+            target.address,
+            turn,
+        )
+    }
+
+    /// Routes and stores an admitted message, atomically with the records in `unit`.
+    ///
+    /// # Errors
+    /// It is a link's, and would be lost here.
+    pub(crate) fn accept(
+        &mut self,
+        Sender {
+            from,
+            session,
+            origin,
+        }: Sender,
+        send: Send,
+        target: Target,
+        mut unit: Unit,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let message = stamp(self.cx, send.message, from, session, target, turn.now.wall);
+        let can_wait = self.own.fan_outs.has_matches();
+        let arrival = Arrival {
+            target,
+            routing: send.routing,
+            from: Some(from),
+            origin,
+        };
+        let plan = self.plan(message, arrival, turn);
+        if origin == Origin::Link {
+            self.check_kept(&plan.first)?;
+        }
+        let mut routed = self.place(plan, turn);
+        if routed.duplicate.is_some() && target.queue.is_some() && self.cx.is_site(from, session) {
+            // The copy for the other queues of the address may still come over another link.
+            routed.duplicate = None;
+        }
+        let is_fan_out = can_wait && is_wide(&self.cx.state, &routed);
+        if is_fan_out {
+            self.cx
+                .state
+                .begin_arrival(&routed.message, routed.scheduled);
+        }
+        routed.records(&mut unit);
+        if send.retain {
+            retain(
+                self.cx,
+                self.cluster,
+                Arc::clone(&routed.message),
+                &mut unit,
+            );
+        }
+        let sync = self.cx.settings.sync_non_transactional;
+        self.cx.commit(Some(from), &unit, sync, turn);
+        if self.cx.settings.audit.message {
+            self.cx.message_audit().sent(from, &routed.message, turn);
+        }
+        if is_fan_out {
+            self.own
+                .fan_outs
+                .begin_enqueuing(self.cx, from, &mut routed, turn.now);
+        }
+        routed.enqueue(self.cx, self.pages, Some(from), turn);
+        Ok(())
+    }
+
+    /// Refuses a link's message that a full address would drop, or that no queue of an anycast destination takes. It then stays
+    /// at its source. A topic need not have a subscriber.
+    fn check_kept(&self, hop: &Hop) -> Result<(), Refusal> {
+        let (target, state) = (hop.arrival.target, &self.cx.state);
+        let Some(address) = state.addresses.get(target.address) else {
+            return Ok(());
+        };
+        let queue = target.queue.and_then(|id| state.queues.get(id));
+        let is_anycast = match queue.map(|it| it.routing()).or(hop.arrival.routing) {
+            Some(routing) => routing == RoutingType::Anycast,
+            None => !address.record.multicast,
+        };
+        match hop.outcome {
+            Outcome::Dropped => Err(Refusal::AddressFull(Arc::clone(&address.record.name))),
+            Outcome::NoDestination if is_anycast && !hop.has_destination() => {
+                Err(Refusal::QueueMissing(Arc::clone(&hop.message.address)))
+            }
+            Outcome::Placed | Outcome::NoDestination => Ok(()),
+        }
+    }
+}
