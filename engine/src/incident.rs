@@ -3,6 +3,8 @@
 
 use hind_model::id::MessageId;
 
+use crate::fate::Fate;
+
 /// For how many ms an incident counts as recent.
 pub(crate) const RECENT: u64 = 5 * 60_000;
 /// A message that has returned to its queue this often counts as [`Incident::Redelivered`].
@@ -21,16 +23,10 @@ pub(crate) enum Incident {
     Unrouted,
     /// An exclusive divert took it.
     Diverted,
-    Expired,
-    DeadLettered(DeadReason),
-    /// A newer message took its place on a last-value or ring queue.
-    Replaced,
+    /// It left its queue, and no consumer of this broker acknowledged it.
+    Left(Fate),
     /// It returned to its queue for at least the [third](REDELIVERIES) time.
     Redelivered,
-    /// An operator purged, removed or moved it.
-    Removed,
-    /// Its `purge-on-no-consumers` queue lost the last consumer.
-    Purged,
 }
 
 /// Why a message was dead-lettered.

@@ -15,6 +15,7 @@ mod context;
 mod delivery;
 pub mod engine;
 mod failure;
+mod fate;
 pub mod flow_control;
 pub mod gate;
 mod history;

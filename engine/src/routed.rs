@@ -11,11 +11,11 @@ use hind_model::time::Now;
 use smallvec::SmallVec;
 
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::gate::{Gate, Held};
 use crate::paging::PageStore;
 use crate::paging::store::page_for;
 use crate::queue::Queue;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
 use crate::settings::ClusteredSettings;
 use crate::state::{Queues, State};
@@ -252,7 +252,7 @@ impl Routed {
         cx.spend(COPY * copies.len().max(1) as u64);
         let mut unit = Unit::new();
         copies.iter().for_each(|copy| copy.records(&mut unit));
-        remove_message(cx, queue, message, Departure::Acknowledged, &mut unit, turn);
+        remove_message(cx, queue, message, Fate::Forwarded, &mut unit, turn);
         // A copy that left before this unit is durable would be moved again after a crash, with another duplicate id.
         cx.commit(None, &unit, true, turn);
         for copy in copies {

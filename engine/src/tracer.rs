@@ -16,9 +16,8 @@ use hind_model::trace::{
     Peer, Sampler, Settlement, Span, Step, TRACE_PARENT, TRACE_STATE, TraceContext, carried,
 };
 
-use crate::incident::DeadReason;
+use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
-use crate::queue::tally::Departure;
 use crate::storage::Position;
 
 /// The entries of [`Tracer::steps`], and of [`Tracer::storing`].
@@ -41,7 +40,6 @@ pub(crate) struct Tracer {
     /// properties.
     unsampled: Box<[MessageId; UNSAMPLED_SLOTS]>,
     sending: Sending,
-    dead_reason: Option<DeadReason>,
     /// The last step of each message on each queue. The oldest messages are forgotten first.
     steps: OrderedMap<(MessageId, QueueId), LastStep>,
     /// The spans that end when their position is durable. Until then, their `end` is their start.
@@ -74,7 +72,6 @@ impl Tracer {
             random: Random::new(seed),
             unsampled: Box::new([MessageId(0); UNSAMPLED_SLOTS]),
             sending: Sending::None,
-            dead_reason: None,
             steps: OrderedMap::new(),
             storing: VecDeque::new(),
             finished: Vec::new(),
@@ -270,22 +267,18 @@ impl Tracer {
         self.finished.push(span);
     }
 
-    /// The next departure is that of a dead letter.
-    pub fn dead_letters(&mut self, reason: DeadReason) {
-        self.dead_reason = Some(reason);
-    }
-
     /// A message is about to leave its queue for good.
     #[inline]
-    pub fn departed(&mut self, queue: &Queue, id: MessageId, why: Departure, now: Now) {
-        let reason = self.dead_reason.take().map(DeadReason::word);
+    pub fn departed(&mut self, queue: &Queue, id: MessageId, fate: Fate, now: Now) {
         if self.unsampled[id.0 as usize % UNSAMPLED_SLOTS] != id {
-            let step = match (reason, why) {
-                (Some(reason), _) => Step::DeadLetter { reason },
-                (None, Departure::Acknowledged) => Step::Settle(Settlement::Accepted),
-                (None, Departure::Expired) => Step::Expire,
-                (None, Departure::Killed) => Step::Remove { is_replaced: false },
-                (None, Departure::Replaced) => Step::Remove { is_replaced: true },
+            let step = match (fate, fate.counter()) {
+                (Fate::DeadLettered(reason), _) if !queue.is_stream() => Step::DeadLetter {
+                    reason: reason.word(),
+                },
+                (_, Counter::Acknowledged) => Step::Settle(Settlement::Accepted),
+                (_, Counter::Expired) => Step::Expire,
+                (_, Counter::Killed) => Step::Remove { is_replaced: false },
+                (_, Counter::Replaced) => Step::Remove { is_replaced: true },
             };
             self.ended(queue, id, step, false, now);
         }

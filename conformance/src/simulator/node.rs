@@ -225,6 +225,7 @@ impl Process {
             self.node.handle(now, input, &mut self.effects);
             if let Some(before) = before.filter(|_| self.node.activation().serves()) {
                 turn_work::check(self.node.engine().work_done() - before, self.work_budget);
+                self.node.engine().state().check_fates();
             }
             // Simulated clients never have enough commands under way to be throttled.
             self.node.take_throttles().for_each(drop);

@@ -15,7 +15,7 @@ use super::outage::FORGOTTEN;
 use super::retained::{RETAINED_AT, apply_retained};
 use crate::context::Context;
 use crate::paging::PageStore;
-use crate::queue::Place;
+use crate::queue::{Place, Queue};
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -31,6 +31,12 @@ impl Cluster {
                 let entry = queue.and_then(|it| it.entry(message));
                 if entry.is_some_and(|it| it.place != Place::Delivering) {
                     cx.state.take_off(member.queue, message);
+                    // It will be added again.
+                    cx.state
+                        .queues
+                        .get_mut(member.queue)
+                        .into_iter()
+                        .for_each(Queue::uncount_added);
                 }
             }
         }

@@ -17,8 +17,8 @@ use super::mirror_spans::Spans;
 use super::mirror_sync::Holds;
 use super::own_address::is_announced;
 use super::site_watch::Subject;
+use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
-use crate::queue::tally::Departure;
 use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::{ClusterEntry, MessageRecord, Record, Route, Table};
@@ -199,7 +199,7 @@ impl MirrorWriter<'_> {
     pub(crate) fn mirror_removal(
         &mut self,
         (queue, message): (QueueId, MessageId),
-        why: Departure,
+        fate: Fate,
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
@@ -212,7 +212,7 @@ impl MirrorWriter<'_> {
                 .and_then(|it| it.entry(message))
         {
             let message = Arc::clone(&entry.message);
-            self.mirror_removal_of(queue, &message, why, unit, turn);
+            self.mirror_removal_of(queue, &message, fate, unit, turn);
         }
     }
 
@@ -221,7 +221,7 @@ impl MirrorWriter<'_> {
         &mut self,
         queue: QueueId,
         message: &Message,
-        why: Departure,
+        fate: Fate,
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
@@ -242,7 +242,7 @@ impl MirrorWriter<'_> {
             origin: "",
             id: id.0,
         });
-        self.mirror_departure((queue, id), (identity, message.durable), why, unit, turn);
+        self.mirror_departure((queue, id), (identity, message.durable), fate, unit, turn);
     }
 
     /// Likewise for a message of which only the identity is known, and whether it is durable.
@@ -250,7 +250,7 @@ impl MirrorWriter<'_> {
         &mut self,
         (queue, message): (QueueId, MessageId),
         (identity, is_durable): (MirrorId<'_>, bool),
-        why: Departure,
+        fate: Fate,
         unit: &mut Unit,
         turn: &mut Turn<'_>,
     ) {
@@ -268,13 +268,13 @@ impl MirrorWriter<'_> {
         let via = self.cx.mirrors.via.clone();
         for index in 0..self.cx.mirrors.sources.len() {
             let source = &self.cx.mirrors.sources[index];
-            let action = match why {
-                Departure::Acknowledged => Action::Acknowledge,
+            let action = match fate.counter() {
+                Counter::Acknowledged => Action::Acknowledge,
                 // Otherwise the backlog of the expiry address could bring a second copy.
-                Departure::Expired if source.backlog.is_none() => Action::Expire,
-                Departure::Expired | Departure::Killed => Action::Kill,
+                Counter::Expired if source.backlog.is_none() => Action::Expire,
+                Counter::Expired | Counter::Killed => Action::Kill,
                 // The target's queue replaces its own messages.
-                Departure::Replaced => return,
+                Counter::Replaced => return,
             };
             if source.settings.acknowledgements
                 && source.has_passed(address_id, message)

@@ -12,6 +12,7 @@ use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 use hind_model::trace::Settlement;
 
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::incident::{DeadReason, Incident, REDELIVERIES};
 use crate::notice::Notice;
 use crate::queue_operation::remove::{remove_message, remove_messages};
@@ -24,7 +25,7 @@ use crate::turn::{Turn, Unit};
 
 /// What happened to a dead or expired message.
 #[derive(Debug)]
-enum Fate {
+enum Undelivered {
     /// It was copied to this address.
     Copied(Arc<str>),
     /// It was dropped: no address is configured, or the configured one has no matching queue.
@@ -135,21 +136,24 @@ pub(crate) fn dead_letter(
     };
     let attempts = entry.attempts + 1;
     let queue = queue.name().clone();
-    let fate = move_undelivered(router, from, queue_id, message, Some(reason), detail, turn);
-    let notice = match fate {
-        Some(Fate::Copied(address)) => Some(Notice::DeadLettered {
+    let moved = move_undelivered(router, from, queue_id, message, Some(reason), detail, turn);
+    let notice = match moved {
+        Some(Undelivered::Copied(address)) => Some(Notice::DeadLettered {
             queue,
             address,
             message,
             attempts,
         }),
-        Some(Fate::Dropped(dead_letter_address)) => first_dropped(router.cx, queue_id, Cause::Dead)
-            .map(|queue| Notice::DroppedAfterAttempts {
-                queue,
-                message,
-                attempts,
-                dead_letter_address,
-            }),
+        Some(Undelivered::Dropped(dead_letter_address)) => {
+            first_dropped(router.cx, queue_id, Cause::Dead).map(|queue| {
+                Notice::DroppedAfterAttempts {
+                    queue,
+                    message,
+                    attempts,
+                    dead_letter_address,
+                }
+            })
+        }
         None => None,
     };
     turn.notices.extend(notice);
@@ -165,8 +169,8 @@ pub(crate) fn expire_message(
     if !router.cx.plugins.is_empty() {
         report_expiry(router, queue_id, message, turn);
     }
-    let fate = move_undelivered(router, None, queue_id, message, None, None, turn);
-    if let Some(Fate::Dropped(expiry_address)) = fate
+    let moved = move_undelivered(router, None, queue_id, message, None, None, turn);
+    if let Some(Undelivered::Dropped(expiry_address)) = moved
         && let Some(queue) = first_dropped(router.cx, queue_id, Cause::Expired)
     {
         turn.notices.push(Notice::DroppedExpired {
@@ -199,23 +203,16 @@ fn move_undelivered(
     reason: Option<DeadReason>,
     detail: Option<&str>,
     turn: &mut Turn<'_>,
-) -> Option<Fate> {
+) -> Option<Undelivered> {
     let (cause, wall) = (
         reason.map_or(Cause::Expired, |_| Cause::Dead),
         turn.now.wall,
     );
+    let fate = reason.map_or(Fate::Expired, Fate::DeadLettered);
     let queue = router.cx.state.queues.get(queue_id)?;
     if queue.is_stream() {
         // The message stays in its history, so it needs no copy.
-        remove_messages(
-            router.cx,
-            from,
-            queue_id,
-            &[message],
-            cause.departure(),
-            false,
-            turn,
-        );
+        remove_messages(router.cx, from, queue_id, &[message], fate, false, turn);
         return None;
     }
     let entry = queue.entry(message)?;
@@ -238,24 +235,14 @@ fn move_undelivered(
         router.cx.mirrors.expiring = None;
     }
     copies.iter().for_each(|it| it.records(&mut unit));
-    let (why, queues) = (cause.departure(), &mut router.cx.state.queues);
-    queues.count_incident(
-        queue_id,
-        reason.map_or(Incident::Expired, Incident::DeadLettered),
-        1,
-        wall,
-    );
-    if let Some((tracer, reason)) = router.cx.tracer.as_mut().zip(reason) {
-        tracer.dead_letters(reason);
-    }
-    remove_message(router.cx, queue_id, message, why, &mut unit, turn);
+    remove_message(router.cx, queue_id, message, fate, &mut unit, turn);
     router.cx.commit(from, &unit, true, turn);
     for routed in copies {
         routed.enqueue(router.cx, router.pages, from, turn);
     }
     Some(match target {
-        Some((_, name)) if is_copied => Fate::Copied(name),
-        _ => Fate::Dropped(cause.address(&settings).map(Arc::from)),
+        Some((_, name)) if is_copied => Undelivered::Copied(name),
+        _ => Undelivered::Dropped(cause.address(&settings).map(Arc::from)),
     })
 }
 

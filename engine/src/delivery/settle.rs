@@ -10,9 +10,9 @@ use super::redelivery::{dead_letter, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::unfinished::{SettlementKind, Settlements};
+use crate::fate::Fate;
 use crate::incident::DeadReason;
 use crate::queue::consumer::Settled;
-use crate::queue::tally::Departure;
 use crate::queue_operation::purge::purge_returned;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
@@ -217,8 +217,8 @@ fn settle_portion(
 ) {
     match outcome {
         Outcome::Accepted => {
-            let why = Departure::Acknowledged;
-            remove_messages(router.cx, from, queue, messages, why, confirmed, turn);
+            let fate = Fate::Acknowledged;
+            remove_messages(router.cx, from, queue, messages, fate, confirmed, turn);
         }
         Outcome::Released => release_messages(router.cx, queue, messages, turn),
         Outcome::Failed => messages

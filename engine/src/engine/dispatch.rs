@@ -12,9 +12,8 @@ use super::traces::trace_deliveries;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
 use crate::delivery::redelivery::expire_message;
-use crate::incident::Incident;
+use crate::fate::Fate;
 use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
-use crate::queue::tally::Departure;
 use crate::queue_operation::packet_id::deliver_packets;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
@@ -125,13 +124,12 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
     cx.commit(None, &dispatched.records, false, turn);
     deliver_packets(cx, dispatched.packets, turn);
     if !dispatched.sent.is_empty() {
-        let why = Departure::Acknowledged;
-        remove_messages(cx, None, id, &dispatched.sent, why, false, turn);
+        let fate = Fate::Acknowledged;
+        remove_messages(cx, None, id, &dispatched.sent, fate, false, turn);
     }
     if !dispatched.replaced.is_empty() {
-        let (why, count) = (Departure::Replaced, dispatched.replaced.len() as u64);
-        (cx.state.queues).count_incident(id, Incident::Replaced, count, turn.now.wall);
-        remove_messages(cx, None, id, &dispatched.replaced, why, false, turn);
+        let fate = Fate::Replaced;
+        remove_messages(cx, None, id, &dispatched.replaced, fate, false, turn);
     }
     if dispatched.unfinished {
         cx.dirty.insert(id);

@@ -7,9 +7,9 @@ use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
 
 use super::LargeMessages;
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::notice::Notice;
 use crate::queue::Place;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
 use crate::session::transfer::Download;
 use crate::storage::request::{LargeRequest, Request};
@@ -58,7 +58,7 @@ impl LargeMessages {
                 body,
                 why: why.to_owned(),
             });
-            remove_message(cx, queue_id, message, Departure::Killed, &mut unit, turn);
+            remove_message(cx, queue_id, message, Fate::Damaged, &mut unit, turn);
             cx.mark_dirty(queue_id);
         }
         cx.commit(None, &unit, true, turn);

@@ -10,6 +10,7 @@ use super::{bridge, broker_connection, cluster_connection};
 use crate::address::histories::History;
 use crate::address::registry::Address;
 use crate::bridge::Bridge;
+use crate::fate::{Counter, Fate};
 use crate::incident::{DeadReason, Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
 
@@ -64,6 +65,20 @@ pub(super) const QUEUE: &[Attribute<Queue>] = &[
         dead(of.at, DeadReason::Rejected)
     }),
     get("getDeadByOperator", |of| dead(of.at, DeadReason::Operator)),
+    get("getLeftForwarded", |of| left(of.at, &[Fate::Forwarded])),
+    get("getLeftMoved", |of| left(of.at, &[Fate::Moved])),
+    get("getLeftRemoved", |of| {
+        left(of.at, &[Fate::Removed, Fate::Deleted])
+    }),
+    get("getLeftPurged", |of| left(of.at, &[Fate::Purged])),
+    get("getLeftDamaged", |of| left(of.at, &[Fate::Damaged])),
+    get("getLeftMerged", |of| left(of.at, &[Fate::Merged])),
+    get("getLeftMirrored", |of| {
+        left(
+            of.at,
+            &[Counter::Acknowledged, Counter::Killed, Counter::Expired].map(Fate::Mirrored),
+        )
+    }),
     get("getOldestMessageAge", |of| {
         let since = oldest_due(of.at).and_then(due_since);
         since.map(|at| of.now.wall.saturating_sub(at)).into()
@@ -89,7 +104,15 @@ fn total(incidents: &Incidents, incident: Incident) -> Json {
 }
 
 fn dead(queue: &Queue, reason: DeadReason) -> Json {
-    total(queue.incidents(), Incident::DeadLettered(reason))
+    total(
+        queue.incidents(),
+        Incident::Left(Fate::DeadLettered(reason)),
+    )
+}
+
+fn left(queue: &Queue, fates: &[Fate]) -> Json {
+    let total = |fate: &Fate| queue.incidents().total(Incident::Left(*fate));
+    if_any(fates.iter().map(total).sum())
 }
 
 /// The oldest message in memory. If that is scheduled, the oldest that is ready, which needs no search.

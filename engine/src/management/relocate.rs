@@ -13,10 +13,10 @@ use hind_model::message::properties::Value;
 use hind_model::message::{Message, properties};
 
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::paging::PageStore;
 use crate::paging::admission::drops;
-use crate::queue::tally::Departure;
 use crate::queue::{Entry, Place, Queue};
 use crate::queue_operation::remove::remove_message;
 use crate::routed::{Routed, duplicate_id, route_onto};
@@ -52,8 +52,8 @@ impl Subject {
     ) -> Result<bool, Refusal> {
         let copy = copy_with_origin(router, self, turn.now.wall);
         let routed = self.route_to_queue(router, flow, copy, (to, None), turn)?;
-        let departure = Some(Departure::Acknowledged);
-        Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
+        let fate = Some(Fate::Moved);
+        Ok(self.put_copy(router.cx, router.pages, routed, fate, turn))
     }
 
     /// As `move_message`, but the original stays and the copy does not name it.
@@ -97,8 +97,8 @@ impl Subject {
     ) -> Result<bool, Refusal> {
         let Some((address, origin, routing)) = origin_queue(router.cx, self) else {
             let routed = self.route_to_remote_origin(router, turn);
-            let departure = Some(Departure::Acknowledged);
-            return Ok(self.put_copy(router.cx, router.pages, routed, departure, turn));
+            let fate = Some(Fate::Moved);
+            return Ok(self.put_copy(router.cx, router.pages, routed, fate, turn));
         };
         let (queue, address_id) = (origin.id(), origin.address_id());
         let is_named_as_address = *origin.name() == address && *origin.address_name() == address;
@@ -115,8 +115,8 @@ impl Subject {
             }
             copy => self.route_to_queue(router, flow, copy, (queue, Some(address)), turn)?,
         };
-        let departure = Some(Departure::Acknowledged);
-        Ok(self.put_copy(router.cx, router.pages, routed, departure, turn))
+        let fate = Some(Fate::Moved);
+        Ok(self.put_copy(router.cx, router.pages, routed, fate, turn))
     }
 
     /// Routes a copy to the queue that the message came from, if another node has it.
@@ -171,14 +171,14 @@ impl Subject {
                 count,
             });
         }
-        let why = Departure::Replaced;
-        remove_message(cx, queue, self.message, why, &mut unit, turn);
+        let fate = Fate::Reprioritised;
+        remove_message(cx, queue, self.message, fate, &mut unit, turn);
         cx.commit(Some(self.from), &unit, true, turn);
         routed.enqueue(cx, pages, Some(self.from), turn);
         if let Some(queue) = cx.state.queues.get_mut(queue) {
             // Artemis counts it as added again, unless it was paged.
             if was_paged {
-                queue.uncount_added();
+                queue.uncount_replacement();
             }
             queue.set_attempts(message, attempts);
         }
@@ -243,13 +243,13 @@ impl Subject {
         route_if_admitted(router, flow, copy, arrival, turn)
     }
 
-    /// Stores the copy, if there is one, and with a `departure` removes the original.
+    /// Stores the copy, if there is one, and with a `fate` removes the original.
     fn put_copy(
         self,
         cx: &mut Context,
         pages: &mut PageStore,
         routed: Option<Routed>,
-        departure: Option<Departure>,
+        fate: Option<Fate>,
         turn: &mut Turn<'_>,
     ) -> bool {
         let Some(routed) = routed else {
@@ -257,8 +257,8 @@ impl Subject {
         };
         let mut unit = Unit::new();
         routed.records(&mut unit);
-        if let Some(why) = departure {
-            remove_message(cx, self.queue, self.message, why, &mut unit, turn);
+        if let Some(fate) = fate {
+            remove_message(cx, self.queue, self.message, fate, &mut unit, turn);
         }
         cx.commit(Some(self.from), &unit, true, turn);
         routed.enqueue(cx, pages, Some(self.from), turn);

@@ -10,8 +10,8 @@ use hind_model::ordered::{OrderedMap, OrderedSet};
 
 use super::Item;
 use super::target::{MergeTarget, release_body, replace_body};
+use crate::fate::Fate;
 use crate::queue::Place;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::session::transaction::Operation;
@@ -97,8 +97,8 @@ impl MergeTarget {
             router.cx.commit(None, &unit, true, turn);
             for (queue, message) in acknowledged {
                 if self.branches.gone.contains(&(queue, message)) {
-                    let why = Departure::Acknowledged;
-                    remove_messages(router.cx, None, queue, &[message], why, true, turn);
+                    let fate = Fate::Merged;
+                    remove_messages(router.cx, None, queue, &[message], fate, true, turn);
                 } else {
                     let operation = Operation::acknowledgement(queue, message);
                     undo_operations(router, None, vec![operation], turn);

@@ -13,8 +13,8 @@ use super::branches::Branches;
 use super::{Item, Tail};
 use crate::cluster::Cluster;
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::queue::Place;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_messages, remove_paged};
 use crate::routed::{address_of, is_duplicate};
 use crate::routing::Router;
@@ -302,8 +302,8 @@ fn remove_consumed(
         if in_memory.is_none_or(|place| place == Place::Delivering) {
             return 0;
         }
-        let why = Departure::Acknowledged;
-        remove_messages(cx, None, queue, &[message], why, true, turn);
+        let fate = Fate::Merged;
+        remove_messages(cx, None, queue, &[message], fate, true, turn);
         return 1;
     };
     let page = cx.state.pages.get(place.page);
@@ -312,8 +312,14 @@ fn remove_consumed(
         return 0;
     }
     let mut unit = Unit::new();
-    remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
-    cx.to_depage.insert(queue);
+    remove_paged(
+        cx,
+        (queue, message, place),
+        None,
+        Fate::Merged,
+        &mut unit,
+        turn,
+    );
     cx.commit(None, &unit, true, turn);
     1
 }
@@ -370,7 +376,7 @@ fn remove_all_consumed(
         .map(|(id, _)| id)
         .collect();
     gone.sort_unstable();
-    remove_messages(cx, None, queue, &gone, Departure::Acknowledged, true, turn);
+    remove_messages(cx, None, queue, &gone, Fate::Merged, true, turn);
     gone.len() as u64
 }
 
@@ -408,11 +414,17 @@ fn remove_consumed_pages(
     for place in gone {
         let (message, is_delivering) = in_memory.get(&place).copied().unwrap_or_default();
         if !is_delivering {
-            remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
+            remove_paged(
+                cx,
+                (queue, message, place),
+                None,
+                Fate::Merged,
+                &mut unit,
+                turn,
+            );
             removed += 1;
         }
     }
-    cx.to_depage.insert(queue);
     cx.commit(None, &unit, true, turn);
     removed
 }

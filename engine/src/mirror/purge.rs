@@ -2,12 +2,12 @@
 //! Purges the pages of a mirrored queue message by message, because the target must be told of each.
 
 use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::site::mirror::MirrorId;
 
 use super::reader::{Found, PageReader, Read, Step, is_pending};
 use crate::context::Context;
 use crate::paging::Depager;
-use crate::queue::Place;
-use crate::queue::tally::Departure;
+use crate::queue::{Place, Queue};
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::turn::{Turn, Unit};
 
@@ -31,6 +31,9 @@ impl Purge {
         found: impl Iterator<Item = &'a Found>,
         turn: &mut Turn<'_>,
     ) {
+        let Some(fate) = cx.state.queues.get(queue).map(Queue::fate_in_purge) else {
+            return;
+        };
         let mut unit = Unit::new();
         for Found { place, message, .. } in found {
             let entry = cx
@@ -40,19 +43,21 @@ impl Purge {
                 .and_then(|it| it.entry(message.id));
             match entry.map(|it| it.place) {
                 Some(Place::Delivering) => {}
-                Some(_) => {
-                    remove_message(cx, queue, message.id, Departure::Killed, &mut unit, turn)
-                }
-                // The purge has counted it when it began.
+                Some(_) => remove_message(cx, queue, message.id, fate, &mut unit, turn),
                 None => {
-                    cx.for_mirrors().mirror_removal_of(
-                        queue,
-                        message,
-                        Departure::Killed,
+                    let own = MirrorId {
+                        origin: "",
+                        id: message.id.0,
+                    };
+                    let identity = Some((MirrorId::of(message).unwrap_or(own), message.durable));
+                    remove_paged(
+                        cx,
+                        (queue, message.id, *place),
+                        identity,
+                        fate,
                         &mut unit,
                         turn,
                     );
-                    remove_paged(&mut cx.state, queue, *place, message.id, &mut unit, turn);
                 }
             }
         }

@@ -13,11 +13,11 @@ use super::log;
 use super::reader::is_pending;
 use crate::context::Context;
 use crate::delivery::redelivery::expire_message;
+use crate::fate::{Counter, Fate};
 use crate::notice::site::MirrorNotice;
 use crate::paging::Depager;
 use crate::paging::paged_message::load_paged;
 use crate::queue::Place;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routed::Chosen;
 use crate::routing::Router;
@@ -93,12 +93,12 @@ fn parse_key(key: &str) -> Option<(QueueId, MirrorId<'_>)> {
     Some((queue, MirrorId { origin, id }))
 }
 
-fn departure(action: Action) -> Departure {
-    match action {
-        Action::Kill => Departure::Killed,
-        Action::Expire => Departure::Expired,
-        _ => Departure::Acknowledged,
-    }
+fn fate_of(action: Action) -> Fate {
+    Fate::Mirrored(match action {
+        Action::Kill => Counter::Killed,
+        Action::Expire => Counter::Expired,
+        _ => Counter::Acknowledged,
+    })
 }
 
 impl Removals {
@@ -220,7 +220,7 @@ impl Removals {
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let (cx, why) = (&mut *router.cx, departure(action));
+        let (cx, fate) = (&mut *router.cx, fate_of(action));
         let page = place.and_then(|it| Some((it, cx.state.pages.get(it.page)?)));
         let page = page.filter(|(place, page)| is_pending(page, queue, place.index));
         let page = page.map(|(place, page)| (place, page.is_durable(place.index)));
@@ -232,22 +232,11 @@ impl Removals {
         {
             match action {
                 Action::Expire => expire_message(router, queue, message, turn),
-                _ => remove_message(cx, queue, message, why, &mut unit, turn),
+                _ => remove_message(cx, queue, message, fate, &mut unit, turn),
             }
         } else if let Some((place, is_durable)) = page {
-            if let Some(of) = cx.state.queues.get_mut(queue) {
-                of.count_departures(why, 1);
-            }
-            cx.for_mirrors().mirror_departure(
-                (queue, message),
-                (identity, is_durable),
-                why,
-                &mut unit,
-                turn,
-            );
-            remove_paged(&mut cx.state, queue, place, message, &mut unit, turn);
-            // The address stops paging with its last message.
-            cx.to_depage.insert(queue);
+            let identity = Some((identity, is_durable));
+            remove_paged(cx, (queue, message, place), identity, fate, &mut unit, turn);
         }
         router.cx.commit(None, &unit, true, turn);
     }
@@ -298,7 +287,7 @@ pub(super) fn take_early(
     message: MirrorId<'_>,
     chosen: &mut Chosen,
     unit: &mut Unit,
-) -> Vec<(QueueId, Departure)> {
+) -> Vec<(QueueId, Fate)> {
     let mut early = Vec::new();
     if cx
         .state
@@ -314,7 +303,7 @@ pub(super) fn take_early(
         if let Some(stored) = Stored::of(cx, &key).filter(|it| it.message.0 == 0) {
             unit.extend(cx.entry_removal(Table::MirrorAcknowledgements, &key));
             early.extend(
-                (stored.action != Action::Expire).then(|| (*queue, departure(stored.action))),
+                (stored.action != Action::Expire).then(|| (*queue, fate_of(stored.action))),
             );
         }
     }

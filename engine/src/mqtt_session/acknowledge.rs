@@ -5,11 +5,10 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
 
 use crate::context::Context;
-use crate::queue::tally::Departure;
+use crate::fate::Fate;
 use crate::queue_operation::packet_id::deliver_reserved;
-use crate::queue_operation::remove::{remove_message, remove_paged, report_departure};
-use crate::state::State;
-use crate::storage::record::{Flight, Record};
+use crate::queue_operation::remove::{remove_in_flight, remove_message};
+use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
 const UNKNOWN: Refusal = Refusal::Unknown("packet id");
@@ -69,9 +68,7 @@ fn end_packet(
     }
     let mut unit = Unit::new();
     if kept {
-        let why = Departure::Acknowledged;
-        report_departure(cx, (flight.queue, flight.message), why, &mut unit, turn);
-        acknowledge_flight(&mut cx.state, flight, &mut unit, turn);
+        remove_in_flight(cx, flight, &mut unit, turn);
         unit.push(Record::PacketAcknowledged {
             session: id,
             packet,
@@ -80,8 +77,8 @@ fn end_packet(
         });
     } else {
         if is_there {
-            let why = Departure::Acknowledged;
-            remove_message(cx, flight.queue, flight.message, why, &mut unit, turn);
+            let fate = Fate::Acknowledged;
+            remove_message(cx, flight.queue, flight.message, fate, &mut unit, turn);
         }
         if let Some(session) = cx.state.client_sessions.get_mut(id) {
             match received {
@@ -99,21 +96,6 @@ fn end_packet(
     }
     resume_stalled(cx, id, turn);
     Ok(())
-}
-
-/// Counts the acknowledgement and, for a paged message, adds the removal that the packet's record does not imply.
-fn acknowledge_flight(state: &mut State, flight: Flight, unit: &mut Unit, turn: &mut Turn<'_>) {
-    let Some(queue) = state.queues.get_mut(flight.queue) else {
-        return;
-    };
-    let Some(entry) = queue.entry(flight.message) else {
-        return;
-    };
-    let paged = entry.paged;
-    queue.count_departures(Departure::Acknowledged, 1);
-    if let Some(place) = paged {
-        remove_paged(state, flight.queue, place, flight.message, unit, turn);
-    }
 }
 
 /// PUBCOMP: frees the packet id.

@@ -34,9 +34,9 @@ use crate::client_session::sessions::ClientSession;
 use crate::context::Context;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::fate::Fate;
 use crate::flow_control::FlowControl;
 use crate::history::sessions::{is_of_stream, is_read_again};
-use crate::queue::tally::Departure;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::is_reserved;
 use crate::queue_operation::purge::purge_returned;
@@ -420,27 +420,18 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
     };
     if is_reserved(queue, flight) {
         let mut unit = Unit::new();
-        let why = Departure::Acknowledged;
+        let fate = Fate::Acknowledged;
         match flight.place {
             Some(place) if queue.entry(flight.message).is_none() => {
                 // It has not been depaged since the broker started.
-                queue.count_departures(why, 1);
                 let own = MirrorId {
                     origin: "",
                     id: flight.message.0,
                 };
-                cx.for_mirrors()
-                    .mirror_departure(key, (own, true), why, &mut unit, turn);
-                remove_paged(
-                    &mut cx.state,
-                    flight.queue,
-                    place,
-                    flight.message,
-                    &mut unit,
-                    turn,
-                );
+                let paged = (flight.queue, flight.message, place);
+                remove_paged(cx, paged, Some((own, true)), fate, &mut unit, turn);
             }
-            _ => remove_message(cx, flight.queue, flight.message, why, &mut unit, turn),
+            _ => remove_message(cx, flight.queue, flight.message, fate, &mut unit, turn),
         }
         cx.commit(None, &unit, false, turn);
     } else if !is_away {

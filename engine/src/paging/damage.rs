@@ -7,6 +7,7 @@ use super::Depager;
 use super::depage::{Pass, end_read};
 use super::depage_limit::depage_window;
 use crate::context::Context;
+use crate::fate::Fate;
 use crate::notice::Notice;
 use crate::queue::page_cursor::{Place, Purpose};
 use crate::queue_operation::remove::remove_paged;
@@ -60,7 +61,14 @@ pub(super) fn report_lost(
             page: page_id,
             index,
         };
-        remove_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
+        remove_paged(
+            cx,
+            (id, MessageId(0), place),
+            None,
+            Fate::Damaged,
+            &mut unit,
+            turn,
+        );
     }
     cx.commit(None, &unit, false, turn);
 }

@@ -4,6 +4,7 @@
 use hind_model::id::MessageId;
 
 use super::{Place, Queue};
+use crate::fate::Fate;
 use crate::storage::record::PagePlace;
 
 impl Queue {
@@ -35,11 +36,17 @@ impl Queue {
         rest.map(|(id, _)| id).take(limit).collect()
     }
 
-    /// Suspends dispatch for a purge of `count` messages, which include the paged ones.
-    pub(crate) fn begin_purge(&mut self, count: u64) {
+    /// Suspends dispatch for a purge.
+    pub(crate) fn begin_purge(&mut self) {
         self.pauses.purge = true;
-        // Messages in memory are counted as they are removed; these leave with their pages.
-        self.counters.killed += count.saturating_sub(self.len() as u64);
+    }
+
+    /// The fate of the messages of a purge that begins now.
+    pub(crate) fn fate_in_purge(&self) -> Fate {
+        match self.options.purge_on_no_consumers && self.has_no_consumers() {
+            true => Fate::Purged,
+            false => Fate::Removed,
+        }
     }
 
     /// Resumes dispatch after a purge.

@@ -53,8 +53,8 @@ impl Queue {
     /// After replay: makes every held message ready, or schedules it. `count` includes the paged messages, of which
     /// `first_paged` is the oldest; without any, it is the highest id.
     pub(crate) fn release_replayed(&mut self, count: u64, first_paged: MessageId, wall: u64) {
-        // Replay does not count paged messages.
-        self.counters.added = self.counters.added.max(count);
+        // Replay has counted messages that it removed again, and no paged ones.
+        self.counters.added = count;
         let by_age = first_paged == MessageId(u64::MAX) && !self.options.last_value;
         for message in self.take_unreleased(!by_age) {
             // A message that is newer than a paged one waits behind it.

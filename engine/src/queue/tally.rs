@@ -6,21 +6,9 @@ use hind_model::message::Message;
 
 use super::Queue;
 use crate::address::ledger::Ledger;
+use crate::fate::{Counter, Fate};
 use crate::incident::{Incident, Incidents};
-
-/// Why a message leaves a queue for good: Artemis counts each apart (`MessagesAcknowledged`, `MessagesExpired`,
-/// `MessagesKilled`).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Departure {
-    /// A consumer accepted it.
-    Acknowledged,
-    /// It expired.
-    Expired,
-    /// It went to the dead-letter address, or was dropped or purged.
-    Killed,
-    /// A newer message replaced it on a last-value or ring queue.
-    Replaced,
-}
+use crate::state::State;
 
 /// The number and size of a set of messages, and of the durable ones among them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -90,12 +78,12 @@ pub struct Counters {
 }
 
 impl Counters {
-    fn of(&mut self, why: Departure) -> &mut u64 {
-        match why {
-            Departure::Acknowledged => &mut self.acknowledged,
-            Departure::Expired => &mut self.expired,
-            Departure::Killed => &mut self.killed,
-            Departure::Replaced => &mut self.replaced,
+    fn of(&mut self, counter: Counter) -> &mut u64 {
+        match counter {
+            Counter::Acknowledged => &mut self.acknowledged,
+            Counter::Expired => &mut self.expired,
+            Counter::Killed => &mut self.killed,
+            Counter::Replaced => &mut self.replaced,
         }
     }
 }
@@ -111,9 +99,19 @@ impl Queue {
         self.counters.added = self.counters.added.saturating_sub(1);
     }
 
+    /// Takes back the counts of a message that has replaced itself.
+    pub(crate) fn uncount_replacement(&mut self) {
+        self.uncount_added();
+        self.counters.replaced = self.counters.replaced.saturating_sub(1);
+    }
+
     /// Counts messages that leave the queue.
-    pub(crate) fn count_departures(&mut self, why: Departure, count: u64) {
-        *self.counters.of(why) += count;
+    #[inline]
+    pub(crate) fn count_fate(&mut self, fate: Fate, count: u64, wall: u64) {
+        *self.counters.of(fate.counter()) += count;
+        if fate != Fate::Acknowledged {
+            self.count_incident(Incident::Left(fate), count, wall);
+        }
     }
 
     /// What has kept its messages from their consumers.
@@ -137,8 +135,28 @@ impl Queue {
         self.counters.added = 0;
     }
 
-    /// Sets the count of messages that left for this reason to zero.
-    pub(crate) fn reset_departures(&mut self, why: Departure) {
-        *self.counters.of(why) = 0;
+    /// Sets one counter of the messages that have left to zero.
+    pub(crate) fn reset_counter(&mut self, counter: Counter) {
+        *self.counters.of(counter) = 0;
+    }
+}
+
+impl State {
+    /// Checks that each queue's added messages equal those present plus their fates. That holds until a counter is reset.
+    ///
+    /// # Panics
+    /// If they do not.
+    #[doc(hidden)]
+    pub fn check_fates(&self) {
+        // A purge counts paged messages before it has removed their entries in memory.
+        for queue in self.queues.by_id().filter(|it| !it.pauses.purge) {
+            let (of, present) = (queue.counters, self.message_count(queue.id()));
+            let left = of.acknowledged + of.expired + of.killed + of.replaced;
+            let name = queue.name();
+            assert!(
+                of.added == present + left,
+                "the queue {name} has {present} messages, and counts {of:?}"
+            );
+        }
     }
 }

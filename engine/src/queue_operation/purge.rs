@@ -4,10 +4,9 @@
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 
-use super::remove::{remove_messages, remove_paged};
+use super::remove::{erase_paged, remove_messages};
 use crate::context::Context;
-use crate::incident::Incident;
-use crate::queue::tally::Departure;
+use crate::fate::Fate;
 use crate::storage::record::{PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
@@ -17,8 +16,8 @@ const PORTION: usize = 2_048;
 /// The purges under way.
 #[derive(Debug, Default)]
 pub(crate) struct Purges {
-    /// For each queue, the last message that is to be removed.
-    up_to: OrderedMap<QueueId, MessageId>,
+    /// For each queue, the last message that is to be removed, and the fate of all.
+    up_to: OrderedMap<QueueId, (MessageId, Fate)>,
 }
 
 impl Purges {
@@ -40,25 +39,25 @@ impl Purges {
         let Some(queue) = cx.state.queues.get_mut(id) else {
             return 0;
         };
-        queue.begin_purge(count);
+        queue.begin_purge();
         let delivering = queue.delivering_places();
         let purged = count.saturating_sub(delivering.len() as u64);
-        let incident = match queue.options().purge_on_no_consumers && queue.has_no_consumers() {
-            true => Incident::Purged,
-            false => Incident::Removed,
-        };
-        queue.count_incident(incident, purged, turn.now.wall);
-        let is_paged = count > queue.len() as u64;
+        let (fate, only_paged) = (
+            queue.fate_in_purge(),
+            count.saturating_sub(queue.len() as u64),
+        );
         let queue = cx.state.queues.get(id);
-        if is_paged && cx.mirrors.is_on() && queue.is_some_and(|it| cx.is_mirrored(it)) {
+        if only_paged > 0 && cx.mirrors.is_on() && queue.is_some_and(|it| cx.is_mirrored(it)) {
             if cx.mirrors.purges.insert(id, last).is_none() {
                 cx.suspend_queues(&[id]);
             }
         } else {
             let places = delivering.iter().filter_map(|(_, place)| *place).collect();
             purge_pages(cx, id, PageId(u64::MAX), &places, turn);
+            // Messages in memory are counted as they are removed.
+            (cx.state.queues).count_fate(id, fate, only_paged, turn.now.wall);
         }
-        self.up_to.insert(id, last);
+        self.up_to.insert(id, (last, fate));
         if !cx.is_exhausted() {
             self.continue_purges(cx, turn);
         }
@@ -69,7 +68,7 @@ impl Purges {
     pub(crate) fn continue_purges(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         let mut left = PORTION.min(cx.state.work.portion());
         while left > 0
-            && let Some((id, up_to)) = self.up_to.pop_first()
+            && let Some((id, (up_to, fate))) = self.up_to.pop_first()
         {
             let Some(queue) = cx.state.queues.get_mut(id) else {
                 continue;
@@ -83,8 +82,8 @@ impl Purges {
                 continue;
             }
             left = left.saturating_sub(portion.len());
-            remove_messages(cx, None, id, &portion, Departure::Killed, false, turn);
-            self.up_to.insert(id, up_to);
+            remove_messages(cx, None, id, &portion, fate, false, turn);
+            self.up_to.insert(id, (up_to, fate));
         }
     }
 }
@@ -100,9 +99,7 @@ pub(crate) fn purge_returned(
     let queue = cx.state.queues.get(id);
     if queue.is_some_and(|queue| queue.options().purge_on_no_consumers && queue.has_no_consumers())
     {
-        let count = messages.len() as u64;
-        (cx.state.queues).count_incident(id, Incident::Purged, count, turn.now.wall);
-        remove_messages(cx, None, id, messages, Departure::Killed, false, turn);
+        remove_messages(cx, None, id, messages, Fate::Purged, false, turn);
     }
 }
 
@@ -152,7 +149,7 @@ fn purge_part_of_page(
     let mut unit = Unit::new();
     for place in places {
         // If the message is also in memory, the purge of the queue removes that entry.
-        remove_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
+        erase_paged(&mut cx.state, id, place, MessageId(0), &mut unit, turn);
     }
     cx.commit(None, &unit, false, turn);
 }

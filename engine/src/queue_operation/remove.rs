@@ -2,12 +2,13 @@
 //! Removes messages from a queue for good.
 
 use hind_model::id::{ConnectionId, MessageId, QueueId};
+use hind_model::site::mirror::MirrorId;
 
 use crate::context::Context;
+use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
-use crate::queue::tally::Departure;
 use crate::state::State;
-use crate::storage::record::{HistoryRecord, PagePlace, Record};
+use crate::storage::record::{Flight, HistoryRecord, PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
 /// Removes messages from a queue atomically.
@@ -16,13 +17,13 @@ pub(crate) fn remove_messages(
     from: Option<ConnectionId>,
     queue_id: QueueId,
     messages: &[MessageId],
-    why: Departure,
+    fate: Fate,
     confirmed: bool,
     turn: &mut Turn<'_>,
 ) {
     let mut unit = Unit::new();
     for message in messages {
-        remove_message(cx, queue_id, *message, why, &mut unit, turn);
+        remove_message(cx, queue_id, *message, fate, &mut unit, turn);
     }
     let sync = confirmed && cx.settings.sync_non_transactional;
     cx.commit(from, &unit, sync, turn);
@@ -30,19 +31,19 @@ pub(crate) fn remove_messages(
 
 /// Tells the tracer, the logging plugin, and the mirrors or a stream's offset, of a message that is about to leave its queue.
 #[inline]
-pub(crate) fn report_departure(
+fn report_departure(
     cx: &mut Context,
     (queue_id, message): (QueueId, MessageId),
-    why: Departure,
+    fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
     if let Some(tracer) = &mut cx.tracer
         && let Some(queue) = cx.state.queues.get(queue_id)
     {
-        tracer.departed(queue, message, why, turn.now);
+        tracer.departed(queue, message, fate, turn.now);
     }
-    if why == Departure::Acknowledged {
+    if fate.counter() == Counter::Acknowledged {
         cx.log_acknowledged(queue_id, message, turn);
     }
     match cx.state.queues.stream_mut(queue_id) {
@@ -53,7 +54,7 @@ pub(crate) fn report_departure(
         }
         None => cx
             .for_mirrors()
-            .mirror_removal((queue_id, message), why, unit, turn),
+            .mirror_removal((queue_id, message), fate, unit, turn),
     }
 }
 
@@ -75,11 +76,11 @@ pub(crate) fn remove_message(
     cx: &mut Context,
     queue_id: QueueId,
     message: MessageId,
-    why: Departure,
+    fate: Fate,
     unit: &mut Unit,
     turn: &mut Turn<'_>,
 ) {
-    report_departure(cx, (queue_id, message), why, unit, turn);
+    report_departure(cx, (queue_id, message), fate, unit, turn);
     let Some(queue) = cx.state.queues.get_mut(queue_id) else {
         return;
     };
@@ -88,14 +89,14 @@ pub(crate) fn remove_message(
     };
     let logs = queue.logs(&entry.message);
     let paged = entry.paged;
-    queue.count_departures(why, 1);
+    queue.count_fate(fate, 1, turn.now.wall);
     if let Some((session, packet)) = cx.state.client_sessions.recall(queue_id, message) {
         unit.push(Record::PacketCompleted { session, packet });
     }
     if let Some(place) = paged {
         // This frees capacity for depaging.
         cx.to_depage.insert(queue_id);
-        remove_paged(&mut cx.state, queue_id, place, message, unit, turn);
+        erase_paged(&mut cx.state, queue_id, place, message, unit, turn);
     } else if logs {
         unit.push(Record::Acknowledge {
             queue: queue_id,
@@ -106,8 +107,56 @@ pub(crate) fn remove_message(
     }
 }
 
-/// Removes a paged message from a queue: with a record in `unit` if it is durable, or else at once.
+/// Removes and counts a message that is pending in a page, and perhaps not in memory. Mirrors are told if `identity` is known,
+/// with whether the message is durable.
 pub(crate) fn remove_paged(
+    cx: &mut Context,
+    (queue, message, place): (QueueId, MessageId, PagePlace),
+    identity: Option<(MirrorId<'_>, bool)>,
+    fate: Fate,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    cx.state.queues.count_fate(queue, fate, 1, turn.now.wall);
+    if let Some(identity) = identity {
+        cx.for_mirrors()
+            .mirror_departure((queue, message), identity, fate, unit, turn);
+    }
+    erase_paged(&mut cx.state, queue, place, message, unit, turn);
+    // The address stops paging with its last message.
+    cx.to_depage.insert(queue);
+}
+
+/// Acknowledges a message of a stored MQTT session. The record of its packet removes it from the queue's memory.
+pub(crate) fn remove_in_flight(
+    cx: &mut Context,
+    flight: Flight,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let fate = Fate::Acknowledged;
+    report_departure(cx, (flight.queue, flight.message), fate, unit, turn);
+    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+        return;
+    };
+    let Some(paged) = queue.entry(flight.message).map(|it| it.paged) else {
+        return;
+    };
+    queue.count_fate(fate, 1, turn.now.wall);
+    if let Some(place) = paged {
+        erase_paged(
+            &mut cx.state,
+            flight.queue,
+            place,
+            flight.message,
+            unit,
+            turn,
+        );
+    }
+}
+
+/// Removes a paged message that has been counted: with a record in `unit` if it is durable, or else at once.
+pub(super) fn erase_paged(
     state: &mut State,
     queue: QueueId,
     place: PagePlace,

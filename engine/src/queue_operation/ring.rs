@@ -6,8 +6,7 @@ use hind_model::ordered::OrderedSet;
 
 use super::purge::purge_pages;
 use crate::context::Context;
-use crate::incident::Incident;
-use crate::queue::tally::Departure;
+use crate::fate::Fate;
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -30,10 +29,7 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
             let count = cx.state.message_count(id);
             purge_pages(cx, id, before, &kept, turn);
             let replaced = count.saturating_sub(cx.state.message_count(id));
-            if let Some(queue) = cx.state.queues.get_mut(id) {
-                queue.count_departures(Departure::Replaced, replaced);
-                queue.count_incident(Incident::Replaced, replaced, turn.now.wall);
-            }
+            (cx.state.queues).count_fate(id, Fate::Replaced, replaced, turn.now.wall);
         }
     }
 }

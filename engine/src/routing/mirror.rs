@@ -299,6 +299,10 @@ impl MirrorWriter<'_> {
             }
             cx.commit(None, &unit, false, turn);
             routed.enqueue(cx, pages, None, turn);
+            if let Some(queue) = cx.state.queues.get_mut(queue) {
+                // It has only moved into a page.
+                queue.uncount_added();
+            }
         }
         let is_binding = !event.body.is_empty();
         if is_binding

@@ -15,7 +15,6 @@ use super::{Router, Target};
 use crate::context::Context;
 use crate::incident::DeadReason;
 use crate::queue::Queue;
-use crate::queue::tally::Departure;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::turn::Turn;
 
@@ -35,13 +34,6 @@ pub(super) struct UndeliveredSettings<'a> {
 }
 
 impl Cause {
-    pub(crate) fn departure(self) -> Departure {
-        match self {
-            Self::Dead => Departure::Killed,
-            Self::Expired => Departure::Expired,
-        }
-    }
-
     /// The dead-letter or expiry address that the settings name.
     pub(crate) fn address(self, settings: &AddressSettings) -> Option<&str> {
         self.of(settings).address.filter(|name| !name.is_empty())

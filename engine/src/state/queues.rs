@@ -7,8 +7,8 @@ use std::sync::Arc;
 use hind_model::id::QueueId;
 use hind_model::ordered::OrderedMap;
 
+use crate::fate::Fate;
 use crate::id_map::IndexedMap;
-use crate::incident::Incident;
 use crate::queue::Queue;
 use crate::storage::record::QueueRecord;
 
@@ -76,16 +76,10 @@ impl Queues {
         around.map(|(name, _)| name)
     }
 
-    /// [`Queue::count_incident`], if the queue exists.
-    pub(crate) fn count_incident(
-        &mut self,
-        id: QueueId,
-        incident: Incident,
-        count: u64,
-        wall: u64,
-    ) {
+    /// [`Queue::count_fate`], if the queue exists.
+    pub(crate) fn count_fate(&mut self, id: QueueId, fate: Fate, count: u64, wall: u64) {
         if let Some(queue) = self.get_mut(id) {
-            queue.count_incident(incident, count, wall);
+            queue.count_fate(fate, count, wall);
         }
     }
 

@@ -13,8 +13,8 @@ use hind_model::ordered::OrderedSet;
 use super::keep;
 use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
+use crate::fate::Fate;
 use crate::flow_control::FlowControl;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_message;
 use crate::routed::{Routed, duplicate_id, is_duplicate};
 use crate::routing::origin::Origin;
@@ -132,9 +132,9 @@ pub(super) fn apply_operations(
                         .message_audit()
                         .acknowledged(from, queue, &messages, turn);
                 }
-                let why = Departure::Acknowledged;
+                let fate = Fate::Acknowledged;
                 for message in messages {
-                    remove_message(router.cx, queue, message, why, &mut unit, turn);
+                    remove_message(router.cx, queue, message, fate, &mut unit, turn);
                 }
             }
             Operation::Settle {

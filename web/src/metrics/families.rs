@@ -52,6 +52,11 @@ const fn dropped(attribute: &'static str) -> Column {
     column("artemis_address_dropped_messages_total", attribute, help)
 }
 
+const fn left(attribute: &'static str) -> Column {
+    let help = "Messages that left the queue and were not consumed, expired, replaced or dead-lettered here";
+    column("artemis_removed_messages_total", attribute, help)
+}
+
 const fn dead(attribute: &'static str) -> Column {
     let help = "Messages that left the queue for its dead-letter address";
     column("artemis_dead_lettered_messages_total", attribute, help)
@@ -112,6 +117,13 @@ pub(super) const QUEUE: &[Column] = &[
     dead("DeadAfterAttempts").labelled(r#",reason="attempts""#),
     dead("DeadWhenRejected").labelled(r#",reason="rejected""#),
     dead("DeadByOperator").labelled(r#",reason="operator""#),
+    left("LeftForwarded").labelled(r#",reason="forwarded""#),
+    left("LeftMoved").labelled(r#",reason="moved""#),
+    left("LeftRemoved").labelled(r#",reason="removed""#),
+    left("LeftPurged").labelled(r#",reason="purged""#),
+    left("LeftDamaged").labelled(r#",reason="damaged""#),
+    left("LeftMerged").labelled(r#",reason="merged""#),
+    left("LeftMirrored").labelled(r#",reason="mirrored""#),
 ];
 
 /// Their attributes are members of a [`BridgeState`](crate::bridges::BridgeState).

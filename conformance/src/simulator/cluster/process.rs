@@ -346,6 +346,7 @@ impl Process {
             self.node.handle(now, input, &mut effects);
             if let (Some(before), Some(after)) = (before, work(&self.node)) {
                 turn_work::check(after - before, self.work_budget);
+                self.node.engine().state().check_fates();
                 self.largest_turn = self.largest_turn.max(after - before);
             }
             self.node.take_throttles().for_each(drop);

@@ -9,12 +9,12 @@ use hind_model::selector::Selector;
 use crate::context::Context;
 use crate::delivery::redelivery::{dead_letter, expire_message};
 use crate::failure::Failure;
+use crate::fate::Fate;
 use crate::flow_control::FlowControl;
-use crate::incident::{DeadReason, Incident};
+use crate::incident::DeadReason;
 use crate::management::operation::Outcome;
 use crate::management::relocate::{Subject, deliver_now, is_duplicate_on};
 use crate::notice::Notice;
-use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_messages;
 use crate::routing::Router;
 use crate::routing::undelivered::Cause;
@@ -124,20 +124,7 @@ impl Change {
             return;
         }
         match subject.apply(router, flow, self.action, self.id().is_some(), turn) {
-            Ok(true) => {
-                self.changed += 1;
-                let is_gone = matches!(
-                    self.action,
-                    Action::Remove | Action::Move { .. } | Action::Retry
-                );
-                let queues = &mut router.cx.state.queues;
-                queues.count_incident(
-                    subject.queue,
-                    Incident::Removed,
-                    is_gone.into(),
-                    turn.now.wall,
-                );
-            }
+            Ok(true) => self.changed += 1,
             Ok(false) => self.kept += 1,
             Err(failure) => self.failure = Some(failure),
         }
@@ -156,8 +143,8 @@ impl Subject {
     ) -> Result<bool, Failure> {
         let (by, queue, message) = (Some(self.from), self.queue, self.message);
         match action {
-            Action::Remove if is_by_id => self.remove(router.cx, Departure::Acknowledged, turn),
-            Action::Remove => self.remove(router.cx, Departure::Killed, turn),
+            Action::Remove if is_by_id => self.remove(router.cx, Fate::Deleted, turn),
+            Action::Remove => self.remove(router.cx, Fate::Removed, turn),
             Action::Expire => {
                 self.has_undelivered_target(router, flow, Cause::Expired, turn)?;
                 expire_message(router, queue, message, turn);
@@ -185,7 +172,7 @@ impl Subject {
                         "Duplicate message detected - message will not be routed. Message information: messageID={message}"
                     )));
                 }
-                self.remove(router.cx, Departure::Acknowledged, turn);
+                self.remove(router.cx, Fate::Deleted, turn);
             }
             Action::Move { to, .. } => return Ok(self.move_to(router, flow, to, turn)?),
             Action::Copy(to) => return Ok(self.copy_to(router, flow, to, turn)?),
@@ -198,9 +185,9 @@ impl Subject {
         Ok(true)
     }
 
-    fn remove(self, cx: &mut Context, why: Departure, turn: &mut Turn<'_>) {
+    fn remove(self, cx: &mut Context, fate: Fate, turn: &mut Turn<'_>) {
         let (by, message) = (Some(self.from), [self.message]);
-        remove_messages(cx, by, self.queue, &message, why, true, turn);
+        remove_messages(cx, by, self.queue, &message, fate, true, turn);
     }
 }
 

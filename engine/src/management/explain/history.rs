@@ -8,6 +8,7 @@ use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
 use crate::address::registry::Address;
 use crate::cluster::outbound::is_announced;
+use crate::fate::{Counter, Fate};
 use crate::incident::{DeadReason, Incident, RECENT, REDELIVERIES, Recent};
 use crate::routing::undelivered::Cause;
 
@@ -15,7 +16,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
     let recent = |incident| of.queue.incidents().recent(incident, of.wall);
     dead_lettered(of, report);
     filtered(of, report);
-    if let Some(it) = recent(Incident::Expired) {
+    if let Some(it) = recent(Incident::Left(Fate::Expired)) {
         let text = format!(
             "{} before a consumer took them. {}",
             of.tell(it, "expired"),
@@ -42,7 +43,7 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
                       max-delivery-attempts, and set a redelivery-delay.";
         report.add("redelivery-loop", text, remedy);
     }
-    if let Some(it) = recent(Incident::Replaced) {
+    if let Some(it) = recent(Incident::Left(Fate::Replaced)) {
         let options = of.queue.options();
         let (kind, remedy) = match options.last_value {
             true => (
@@ -63,15 +64,38 @@ pub(super) fn check(of: Subject<'_>, report: &mut Report) {
             remedy,
         );
     }
-    for (incident, how) in [
-        (Incident::Removed, "by an operator"),
-        (
-            Incident::Purged,
-            "when the last consumer left (purge-on-no-consumers)",
-        ),
-    ] {
-        let note = recent(incident).map(|it| format!("{} {how}.", of.tell(it, "removed")));
+    removed(of, report);
+}
+
+fn removed(of: Subject<'_>, report: &mut Report) {
+    let recent = |fate| of.queue.incidents().recent(Incident::Left(fate), of.wall);
+    let at_source = "at the source of a mirror";
+    #[rustfmt::skip]
+    let fates = [
+        (Fate::Removed, "removed", "by an operator"),
+        (Fate::Deleted, "removed", "by an operator"),
+        (Fate::Moved, "moved", "to another queue by an operator"),
+        (Fate::Purged, "removed", "when the last consumer left (purge-on-no-consumers)"),
+        (Fate::Forwarded, "moved", "to another node"),
+        (Fate::Merged, "consumed", "at the other broker during a split brain"),
+        (Fate::Mirrored(Counter::Acknowledged), "acknowledged", at_source),
+        (Fate::Mirrored(Counter::Killed), "removed", at_source),
+        (Fate::Mirrored(Counter::Expired), "expired", at_source),
+    ];
+    for (fate, what, how) in fates {
+        let note = recent(fate).map(|it| format!("{} {how}.", of.tell(it, what)));
         report.notes.extend(note);
+    }
+    if let Some(it) = recent(Fate::Damaged) {
+        let text = format!(
+            "{} because a page or a large body could not be read.",
+            of.tell(it, "removed")
+        );
+        report.add(
+            "damaged",
+            text,
+            "The log names the file, which was set aside. Check the disk.",
+        );
     }
 }
 
@@ -84,7 +108,7 @@ fn dead_lettered(of: Subject<'_>, report: &mut Report) {
         (DeadReason::Rejected, "because a consumer rejected them"),
         (DeadReason::Operator, "by an operator"),
     ] {
-        let incident = Incident::DeadLettered(reason);
+        let incident = Incident::Left(Fate::DeadLettered(reason));
         let Some(it) = of.queue.incidents().recent(incident, of.wall) else {
             continue;
         };

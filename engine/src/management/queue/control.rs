@@ -7,12 +7,12 @@ use hind_model::id::{MessageId, QueueId};
 use hind_model::json::Json;
 
 use crate::failure::Failure;
+use crate::fate::Counter;
 use crate::management::bulk_operation::{Action, Change, Task};
 use crate::management::filter;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::clients::{ALL, consumer_rows};
-use crate::queue::tally::Departure;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::pause::{pause_queue, resume_queue};
 use crate::queue_operation::update::update_queue;
@@ -100,13 +100,13 @@ pub(super) const OPERATIONS: &[Handler<QueueId>] = &[
         call.reset(id, Queue::reset_added)
     }),
     operation("resetMessagesAcknowledged", |call, id, _| {
-        call.reset(id, |queue| queue.reset_departures(Departure::Acknowledged))
+        call.reset(id, |queue| queue.reset_counter(Counter::Acknowledged))
     }),
     operation("resetMessagesExpired", |call, id, _| {
-        call.reset(id, |queue| queue.reset_departures(Departure::Expired))
+        call.reset(id, |queue| queue.reset_counter(Counter::Expired))
     }),
     operation("resetMessagesKilled", |call, id, _| {
-        call.reset(id, |queue| queue.reset_departures(Departure::Killed))
+        call.reset(id, |queue| queue.reset_counter(Counter::Killed))
     }),
 ];
 
