@@ -307,6 +307,17 @@ pub enum Notice {
     /// An event of a history.
     #[doc(hidden)]
     History(Box<history::HistoryEvent>),
+    /// An unused queue is deleted (AMQ224112).
+    #[doc(hidden)]
+    QueueAutoDeleted {
+        queue: Arc<str>,
+        id: u64,
+        address: Arc<str>,
+        messages: u64,
+    },
+    /// An unused address is deleted (AMQ224113).
+    #[doc(hidden)]
+    AddressAutoDeleted(Arc<str>),
 }
 
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.

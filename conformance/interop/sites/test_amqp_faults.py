@@ -87,6 +87,19 @@ def test_a_full_target_leaves_the_messages_at_their_source(start_broker, kind, p
     assert source.count("DLQ") == 0
 
 
+def test_a_disabled_target_leaves_the_messages_at_their_source(start_broker):
+    source, target, *_ = start_link(start_broker, "bridge-from-queue")
+    bodies = [str(it) for it in range(10)]
+    with target.consumer("orders") as consumer:
+        source.send("orders", "first")
+        assert consumer.bodies(1) == ["first"]
+        target.manage("queue.orders", "disable")
+        source.send("orders", *bodies)
+        wait_until(lambda: "link-" in target.manage("broker", "explainQueue", "orders", None), SECONDS, "a refusal")
+        target.manage("queue.orders", "enable")
+        assert sorted(consumer.bodies(10)) == bodies
+
+
 def test_a_ring_of_three_federated_addresses_delivers_each_message_once(start_broker):
     offsets = free_offsets(3)
     policy = '<federation><local-address-policy name="p" max-hops="2"><include address-match="news"/></local-address-policy></federation>'

@@ -224,15 +224,10 @@ impl Engine {
         if is_shared_mqtt(&self.cx, from, session, &send.message) {
             return self.apply_shared_mqtt((from, session), &send.message, turn);
         }
+        let sender = Sender::of(&self.cx, from, session);
         let (router, transactions) = (&mut router!(self), &mut self.transactions);
         match (send.transaction, forwarded::has_headers(&send.message)) {
-            (None, false) => router.send_with(
-                &mut self.flow,
-                Sender::client(from, session),
-                send,
-                Unit::new(),
-                turn,
-            ),
+            (None, false) => router.send_with(&mut self.flow, sender, send, Unit::new(), turn),
             (None, true) => forwarded::receive(router, &mut self.flow, from, session, send, turn),
             (Some(_), false) => {
                 transactions.send_in_transaction(router, &mut self.flow, from, session, send, turn)

@@ -82,6 +82,7 @@ impl Item {
             Record::Message(record) | Record::Retained(record) => &record.message,
             Record::Paged(record) => &record.message.message,
             Record::PreparedSend(record) => &record.message.message,
+            Record::History(record) => &record.message()?.message,
             _ => return None,
         };
         message.body.large()

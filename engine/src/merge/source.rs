@@ -5,17 +5,19 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
-use hind_model::ordered::OrderedSet;
+use hind_model::ordered::{OrderedMap, OrderedSet};
 use smallvec::SmallVec;
 
 use super::{Item, branches, sessions};
 use crate::address::page::Stage;
 use crate::queue::Queue;
 use crate::state::State;
+use crate::storage::file::FIRST_HISTORY_PAGE;
 use crate::storage::page::Entries;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{
-    DuplicateIdRecord, LastAddress, MessageRecord, PagePlace, PagedRecord, Record, Route,
+    DuplicateIdRecord, EntryContent, HistoryEntry, HistoryPlace, HistoryRecord, LastAddress,
+    MessageRecord, PagePlace, PagedRecord, Record, Route,
 };
 
 /// The maximum number of message ids in one [`Item::Left`].
@@ -39,7 +41,10 @@ pub struct MergeSource {
     messages: VecDeque<MessageId>,
     /// Messages that are sent with the prepared branch that acknowledged them.
     acknowledged: OrderedSet<(QueueId, MessageId)>,
+    /// The pages of addresses, and then those of histories.
     pages: VecDeque<PageId>,
+    /// The paged messages that come with their queues, and so enter a history of the target.
+    paged: OrderedSet<MessageId>,
     /// The page, offset and length of the next read.
     reading: Option<(PageId, u64, u32)>,
     rest: bool,
@@ -121,7 +126,13 @@ impl MergeSource {
         let mut messages: Vec<MessageId> = messages.collect();
         messages.sort_unstable();
         let from = known.place.map_or(PageId(0), |place| place.page);
+        let histories = diverged_history_pages(state, highest_id);
         let pages = state.pages.iter().map(|(id, _)| id);
+        // Pages that the target has merged still tell which messages it has put in its histories.
+        let pages = pages.filter(|id| *id >= from || !histories.is_empty());
+        let pages = pages
+            .chain(histories.iter().copied().filter(|id| *id >= from))
+            .collect();
         Self {
             highest_id,
             known,
@@ -130,7 +141,8 @@ impl MergeSource {
             branches: true,
             messages: messages.into(),
             acknowledged: branches::acknowledged(state, highest_id),
-            pages: pages.filter(|id| *id >= from).collect(),
+            pages,
+            paged: OrderedSet::new(),
             reading: None,
             rest: true,
             left_out: 0,
@@ -290,14 +302,46 @@ impl MergeSource {
         }
     }
 
-    /// Queues a paged message, if it is still on a queue and the target lacks it.
+    /// Whether a message that only this broker has is sent with its queues.
+    fn is_queued(&self, id: MessageId, state: &State) -> bool {
+        let routes = state
+            .message_record(id)
+            .map(|it| it.routes)
+            .unwrap_or_default();
+        self.paged.contains(&id)
+            || routes
+                .iter()
+                .any(|it| !self.acknowledged.contains(&(it.queue, id)))
+    }
+
+    /// Queues a paged message that the target lacks: if it is still on a queue, or only in a history.
     fn add_paged(&mut self, id: PageId, index: u32, record: MessageRecord, state: &State) {
         let place = PagePlace { page: id, index };
         let is_known = self.known.place.is_some_and(|known| place <= known);
         let Some(page) = state.pages.get(id) else {
             return;
         };
-        if is_known || record.message.id.0 <= self.highest_id || !page.is_durable(index) {
+        if record.message.id.0 <= self.highest_id {
+            return;
+        }
+        if let Some((_, part)) = state.pages.of_history(id) {
+            let at = HistoryPlace {
+                history: part.history,
+                place,
+                offset: part.first + u64::from(index),
+                time: part.last_time,
+            };
+            if !is_known && !self.is_queued(record.message.id, state) {
+                let content = EntryContent::Own(MessageRecord {
+                    routes: SmallVec::new(),
+                    ..record
+                });
+                let entry = HistoryRecord::Entry(HistoryEntry { at, content });
+                self.ready.push_back(Item::Record(Record::History(entry)));
+            }
+            return;
+        }
+        if !page.is_durable(index) {
             return;
         }
         let left = page
@@ -314,7 +358,9 @@ impl MergeSource {
                 }
             });
         let routes: SmallVec<[Route; 1]> = left.collect();
-        if !routes.is_empty() {
+        self.paged
+            .extend((!routes.is_empty()).then_some(record.message.id));
+        if !routes.is_empty() && !is_known {
             let message = record.message;
             self.ready
                 .push_back(Item::Record(Record::Paged(PagedRecord {
@@ -350,4 +396,22 @@ impl MergeSource {
         });
         self.ready.extend(ids.map(Item::Record));
     }
+}
+
+/// The pages of histories that may have messages beyond the common part, ascending: the last common one of each, and all later.
+fn diverged_history_pages(state: &State, highest_id: u64) -> Vec<PageId> {
+    let (mut last_common, mut pages) = (OrderedMap::new(), Vec::new());
+    for (id, page) in state.pages.of_histories() {
+        match page
+            .history
+            .as_ref()
+            .filter(|_| id.0 - FIRST_HISTORY_PAGE.0 <= highest_id)
+        {
+            Some(part) => _ = last_common.insert(part.history, id),
+            None => pages.push(id),
+        }
+    }
+    pages.extend(last_common.into_values());
+    pages.sort_unstable();
+    pages
 }

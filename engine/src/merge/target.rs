@@ -21,15 +21,15 @@ use crate::routing::Router;
 use crate::routing::Target;
 use crate::routing::bindings::NewQueue;
 use crate::routing::origin::Origin;
-use crate::routing::plan::{Arrival, InHistory};
+use crate::routing::plan::{Arrival, InHistory, Outcome};
 use crate::routing::retain::retain;
 use crate::session::bridge_id_cache::is_bridge_cache;
 use crate::state::State;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::merged::Progress;
 use crate::storage::record::{
-    AddressRecord, DuplicateIdRecord, MergedRecord, MessageRecord, PagePlace, QueueRecord, Record,
-    Route,
+    AddressRecord, DuplicateIdRecord, EntryContent, HistoryEntry, HistoryRecord, MergedRecord,
+    MessageRecord, PagePlace, QueueRecord, Record, Route,
 };
 use crate::turn::{Turn, Unit};
 
@@ -143,6 +143,13 @@ impl MergeTarget {
                 self.progress.place = Some(record.place);
                 self.merge_message(router, (&record.message, true), body, turn);
             }
+            Item::Record(Record::History(HistoryRecord::Entry(HistoryEntry {
+                at,
+                content: EntryContent::Own(record),
+            }))) => {
+                self.progress.place = Some(at.place);
+                self.merge_entry(router, &record, body, turn);
+            }
             Item::Record(record @ (Record::Prepared(_) | Record::CommitPart(_))) => {
                 self.adopt_branch(router, record, turn)
             }
@@ -171,6 +178,49 @@ impl MergeTarget {
                     remove_consumed(router.cx, queue, message, Some(place), turn);
             }
             Item::Record(_) => {}
+        }
+    }
+
+    /// Merges a message that only a history of the source has. It is parked only if no queue could have consumed it.
+    fn merge_entry(
+        &mut self,
+        router: &mut Router<'_>,
+        record: &MessageRecord,
+        body: Option<LargeId>,
+        turn: &mut Turn<'_>,
+    ) {
+        let (name, mut unit) = (Arc::from(address_of(&record.message)), Unit::new());
+        let known = router.cx.state.addresses.named(&name);
+        let (known, is_stream) = (
+            known.map(|it| it.record.id),
+            known.is_none_or(|it| it.queues.is_empty()),
+        );
+        let is_duplicate = is_duplicate(&router.cx.state, &record.message);
+        let routed = (!is_duplicate && (is_stream || !self.parks)).then(|| {
+            let mut message = (*record.message).clone();
+            router.cx.keep_identity(&record.message, &mut message);
+            replace_body(&mut message.body, body);
+            let parked = self.parks.then(|| parking_queue(router, &name, turn));
+            let address = known.unwrap_or_else(|| {
+                router.ensure_address(None, &name, &[RoutingType::Multicast], true, turn)
+            });
+            let arrival = Arrival::of(Target::address(address), Origin::Merge);
+            let mut plan = router.plan_onto(message.into(), arrival, Some(parked.as_slice()), turn);
+            // It has had its queues at the source.
+            plan.first.outcome = Outcome::Placed;
+            if self.parks {
+                plan.first.history = InHistory::No;
+            }
+            router.place(plan, turn)
+        });
+        routed.iter().for_each(|it| it.records(&mut unit));
+        unit.push(self.progress());
+        release_body(&mut router.cx.state, body);
+        router.cx.commit(None, &unit, true, turn);
+        self.counts.duplicates += u64::from(is_duplicate);
+        if let Some(routed) = routed {
+            self.counts.messages += u64::from(is_stream);
+            routed.enqueue(router.cx, router.pages, None, turn);
         }
     }
 

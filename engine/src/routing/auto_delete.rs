@@ -1,14 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deletes unused addresses and queues (manual, chapter Address Settings).
 
+use std::collections::VecDeque;
+use std::sync::Arc;
+
 use hind_model::id::{AddressId, QueueId};
 
 use super::Router;
 use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
+use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::turn::Turn;
+
+/// The most deletions that [`AutoDeleted`] remembers.
+const REMEMBERED_MAX: usize = 1_000;
+
+/// The latest queues that were deleted with messages on them, for `why`: the name, the number of messages, and when.
+#[derive(Debug, Default)]
+pub(crate) struct AutoDeleted(VecDeque<(Arc<str>, u64, u64)>);
+
+impl AutoDeleted {
+    fn note(&mut self, queue: &Queue, messages: u64, turn: &mut Turn<'_>) {
+        let (name, address) = (Arc::clone(queue.name()), Arc::clone(queue.address_name()));
+        if messages > 0 {
+            self.0.truncate(REMEMBERED_MAX - 1);
+            self.0
+                .push_front((Arc::clone(&name), messages, turn.now.wall));
+        }
+        turn.notices.push(Notice::QueueAutoDeleted {
+            queue: name,
+            id: queue.id().0,
+            address,
+            messages,
+        });
+    }
+
+    /// The messages that the last deletion of a queue of this name took, and when, in ms since 1970.
+    pub fn last(&self, queue: &str) -> Option<(u64, u64)> {
+        let found = self.0.iter().find(|(name, ..)| **name == *queue);
+        found.map(|(_, messages, at)| (*messages, *at))
+    }
+}
 
 /// The position of a scan: first through all queues, then through all addresses.
 #[derive(Clone, Copy, Debug)]
@@ -39,14 +73,22 @@ impl Router<'_> {
                     // The next messages of a mirror's source would find no queue.
                     let queue = self.cx.state.queues.get(id);
                     let queue = queue.filter(|it| !it.has_had_mirrored());
-                    if queue.is_some_and(|queue| queue_is_unused(&self.cx.state, queue, wall)) {
+                    if let Some(queue) =
+                        queue.filter(|it| queue_is_unused(&self.cx.state, it, wall))
+                    {
+                        let messages = self.cx.state.message_count(id);
+                        self.own.auto_deleted.note(queue, messages, turn);
                         self.delete_queue(None, id, turn);
                     }
                 }
                 ScanPosition::AfterAddress(id) => {
                     let address = self.cx.state.addresses.get(id);
                     let unused = address.filter(|address| address_is_unused(address, wall));
-                    if unused.is_some_and(|it| !has_remote_queues(self.cluster, &it.record.name)) {
+                    if let Some(address) =
+                        unused.filter(|it| !has_remote_queues(self.cluster, &it.record.name))
+                    {
+                        turn.notices
+                            .push(Notice::AddressAutoDeleted(Arc::clone(&address.record.name)));
                         self.delete_address(None, id, turn);
                     }
                 }

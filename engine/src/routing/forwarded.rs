@@ -67,14 +67,14 @@ pub(crate) fn receive(
     };
     let cx = &*router.cx;
     let has_name = |name| send.message.properties.get(name).is_some();
-    let mut sender = Sender::client(from, session);
+    let mut sender = Sender::of(cx, from, session);
     if !is_cluster_link(cx, from)
         && is_bridged(&send.message)
         && !has_name(ROUTE_TO)
         && !has_name(SCALE_DOWN_TO)
     {
         check_routing_type(router, &send)?;
-        sender.origin = Origin::Link;
+        sender.origin = Origin::Bridge;
     }
     if !cx.acts_as_member(from, session) {
         restrict(&cx.state, &mut send.message, true);

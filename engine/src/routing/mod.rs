@@ -69,6 +69,7 @@ pub(crate) struct RoutingState {
     pub diverts: Diverts,
     pub fan_outs: FanOuts,
     pub advisories: Advisories,
+    pub auto_deleted: auto_delete::AutoDeleted,
     /// New queues that are still to receive the messages of their retroactive address.
     retroactive: VecDeque<RetroactiveCopy>,
     configured: Configured,
@@ -80,6 +81,7 @@ impl RoutingState {
             diverts: Diverts::new(syntax),
             fan_outs: FanOuts::default(),
             advisories: Advisories::default(),
+            auto_deleted: auto_delete::AutoDeleted::default(),
             retroactive: VecDeque::new(),
             configured: Configured::default(),
         }

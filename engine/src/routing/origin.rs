@@ -6,8 +6,10 @@
 pub(crate) enum Origin {
     /// A send or a commit of a client, its will, or an operator's send.
     Client,
-    /// A bridge or a federation, which keeps a message that is refused.
-    Link,
+    /// A Core bridge, which keeps a message that is refused.
+    Bridge,
+    /// A federation or another broker connection, which keeps a message that is refused.
+    Federation,
     /// Another node of the cluster, which has confirmed it to its producer.
     Node,
     /// A divert's copy of a message that may be dropped itself.
@@ -53,7 +55,12 @@ impl Origin {
     /// Whether diverts apply to a message that names no queue ids. `is_fqqn`: its target is one queue.
     pub const fn passes_diverts(self, is_fqqn: bool) -> bool {
         match self {
-            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Node
+            | Self::Diverted
+            | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker => !is_fqqn,
             Self::Mirror | Self::Merge => false,
@@ -63,9 +70,12 @@ impl Origin {
     /// The origin of a divert's copy. The copy of a message that must not be dropped is not dropped either.
     pub const fn of_copy(self) -> Self {
         match self {
-            Self::Client | Self::Link | Self::Diverted | Self::Replay | Self::Broker => {
-                Self::Diverted
-            }
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Diverted
+            | Self::Replay
+            | Self::Broker => Self::Diverted,
             Self::Retry => Self::Moved,
             Self::Node | Self::DeadLetter | Self::Moved | Self::Mirror | Self::Merge => self,
         }
@@ -73,7 +83,9 @@ impl Origin {
 
     pub const fn when_full(self) -> WhenFull {
         match self {
-            Self::Client | Self::Link | Self::Diverted | Self::Replay => WhenFull::Policy,
+            Self::Client | Self::Bridge | Self::Federation | Self::Diverted | Self::Replay => {
+                WhenFull::Policy
+            }
             Self::Node | Self::Mirror => WhenFull::Page,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Merge => {
                 WhenFull::Take
@@ -84,7 +96,12 @@ impl Origin {
     /// Whether queues on other nodes may get the message.
     pub const fn is_balanced(self) -> bool {
         match self {
-            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Node
+            | Self::Diverted
+            | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry => true,
             Self::Broker | Self::Mirror | Self::Merge => false,
         }
@@ -92,9 +109,12 @@ impl Origin {
 
     pub const fn recorded(self) -> Recorded {
         match self {
-            Self::Client | Self::Link | Self::Diverted | Self::Mirror | Self::Merge => {
-                Recorded::Always
-            }
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Diverted
+            | Self::Mirror
+            | Self::Merge => Recorded::Always,
             Self::DeadLetter | Self::Moved => Recorded::IfPlaced,
             Self::Node | Self::Replay | Self::Retry | Self::Broker => Recorded::Never,
         }
@@ -104,7 +124,7 @@ impl Origin {
     /// dead letter, because two addresses that name each other would loop.
     pub const fn is_sent(self) -> bool {
         match self {
-            Self::Client | Self::Link | Self::Node | Self::Diverted => true,
+            Self::Client | Self::Bridge | Self::Federation | Self::Node | Self::Diverted => true,
             Self::Replay | Self::DeadLetter | Self::Moved | Self::Retry => false,
             Self::Broker | Self::Mirror | Self::Merge => false,
         }
@@ -114,7 +134,12 @@ impl Origin {
     pub const fn is_replica(self) -> bool {
         match self {
             Self::Mirror | Self::Merge => true,
-            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => false,
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Node
+            | Self::Diverted
+            | Self::Replay => false,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker => false,
         }
     }
@@ -123,7 +148,12 @@ impl Origin {
     pub const fn leaves_duplicate_id(self) -> bool {
         match self {
             Self::Diverted | Self::Mirror => false,
-            Self::Client | Self::Link | Self::Node | Self::Replay | Self::DeadLetter => true,
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Node
+            | Self::Replay
+            | Self::DeadLetter => true,
             Self::Moved | Self::Retry | Self::Broker | Self::Merge => true,
         }
     }
@@ -132,7 +162,12 @@ impl Origin {
     pub const fn is_mirrored(self) -> bool {
         match self {
             Self::Merge => false,
-            Self::Client | Self::Link | Self::Node | Self::Diverted | Self::Replay => true,
+            Self::Client
+            | Self::Bridge
+            | Self::Federation
+            | Self::Node
+            | Self::Diverted
+            | Self::Replay => true,
             Self::DeadLetter | Self::Moved | Self::Retry | Self::Broker | Self::Mirror => true,
         }
     }

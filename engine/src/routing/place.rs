@@ -163,15 +163,14 @@ impl Router<'_> {
             .addresses
             .get(arrival.target.address)
             .map(|it| &*it.settings);
-        let named = prepare(
-            Arc::make_mut(&mut message),
-            id,
-            settings,
-            arrival,
-            turn.now.wall,
-        );
+        let own = Arc::make_mut(&mut message);
+        own.id = id;
+        // Before a bridge's header is removed, because the producer's id does not count beside that.
+        let duplicate = duplicate_record(&self.cx.settings, own)
+            .filter(|_| arrival.origin.leaves_duplicate_id());
+        let named = prepare(own, id, settings, arrival, turn.now.wall);
         if (named.is_some() || !self.cluster.members.is_empty())
-            && arrival.origin == Origin::Client
+            && matches!(arrival.origin, Origin::Client | Origin::Federation)
             && arrival
                 .from
                 .is_some_and(|from| is_cluster_link(self.cx, from))
@@ -195,7 +194,11 @@ impl Router<'_> {
                 if has_missed_cache {
                     cache_reach(self.cx, &first);
                 }
-                return Plan { first, advances };
+                return Plan {
+                    first,
+                    duplicate,
+                    advances,
+                };
             };
             message = first.message;
             creations.into_iter().for_each(|it| self.create(it, turn));
@@ -218,13 +221,8 @@ impl Router<'_> {
     #[inline]
     pub(crate) fn place(&mut self, plan: Plan, turn: &mut Turn<'_>) -> Routed {
         self.advance(&plan.advances, turn);
-        let Hop {
-            message, arrival, ..
-        } = &plan.first;
-        let duplicate = duplicate_record(&self.cx.settings, message)
-            .filter(|_| arrival.origin.leaves_duplicate_id());
         let mut routed = self.place_hop(plan.first, turn);
-        routed.duplicate = duplicate;
+        routed.duplicate = plan.duplicate;
         routed
     }
 

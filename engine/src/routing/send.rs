@@ -15,6 +15,7 @@ use super::retain::retain;
 use super::stamp::stamp;
 use super::{Router, Target};
 use crate::address::full_policy::Verdict;
+use crate::context::Context;
 use crate::flow_control::FlowControl;
 use crate::incident::Incident;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
@@ -30,6 +31,20 @@ pub(crate) struct Sender {
 }
 
 impl Sender {
+    /// The sender of a command. Only a federation sends over a connection that this broker has made.
+    #[inline]
+    pub fn of(cx: &Context, from: ConnectionId, session: SessionId) -> Self {
+        let origin = match cx.is_outgoing(from) || cx.is_site(from, session) {
+            true => Origin::Federation,
+            false => Origin::Client,
+        };
+        Self {
+            from,
+            session,
+            origin,
+        }
+    }
+
     pub const fn client(from: ConnectionId, session: SessionId) -> Self {
         Self {
             from,
@@ -72,7 +87,9 @@ impl Router<'_> {
         let verdict = match duplicate {
             true => Verdict::Drop,
             // Its plan tells that it would be dropped.
-            false if origin == Origin::Link && self.view().drops(target.address) => Verdict::Accept,
+            false if origin == Origin::Bridge && self.view().drops(target.address) => {
+                Verdict::Accept
+            }
             false => self.admit_send(flow, from, &send, target, turn)?,
         };
         if let Some(packet) = send.packet {
@@ -152,7 +169,7 @@ impl Router<'_> {
             origin,
         };
         let plan = self.plan(message, arrival, turn);
-        if origin == Origin::Link {
+        if matches!(origin, Origin::Bridge | Origin::Federation) {
             self.check_kept(&plan.first)?;
         }
         let mut routed = self.place(plan, turn);
@@ -189,8 +206,8 @@ impl Router<'_> {
         Ok(())
     }
 
-    /// Refuses a link's message that a full address would drop, or that no queue of an anycast destination takes. It then stays
-    /// at its source. A topic need not have a subscriber.
+    /// Refuses a link's message that no queue of an anycast destination takes, and a bridge's that a full address would drop. It
+    /// then stays at its source. A topic need not have a subscriber.
     fn check_kept(&self, hop: &Hop) -> Result<(), Refusal> {
         let (target, state) = (hop.arrival.target, &self.cx.state);
         let Some(address) = state.addresses.get(target.address) else {
@@ -202,11 +219,13 @@ impl Router<'_> {
             None => !address.record.multicast,
         };
         match hop.outcome {
-            Outcome::Dropped => Err(Refusal::AddressFull(Arc::clone(&address.record.name))),
+            Outcome::Dropped if hop.arrival.origin == Origin::Bridge => {
+                Err(Refusal::AddressFull(Arc::clone(&address.record.name)))
+            }
             Outcome::NoDestination if is_anycast && !hop.has_destination() => {
                 Err(Refusal::QueueMissing(Arc::clone(&hop.message.address)))
             }
-            Outcome::Placed | Outcome::NoDestination => Ok(()),
+            Outcome::Placed | Outcome::NoDestination | Outcome::Dropped => Ok(()),
         }
     }
 }

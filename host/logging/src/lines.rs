@@ -153,6 +153,14 @@ impl Announcer {
                 "Deploying {} queue {queue} on address {address}",
                 routing_word(routing)
             )),
+            Notice::QueueAutoDeleted { queue, id, address, messages } => {
+                let lost = match messages {
+                    0 => String::new(),
+                    count => format!(". Its messages are deleted with it: {count} (auto-delete-queues-message-count)"),
+                };
+                messages::QUEUE_AUTO_DELETED.line(format!("Auto removing queue {queue} with queueID={id} on address={address}{lost}"))
+            }
+            Notice::AddressAutoDeleted(address) => messages::ADDRESS_AUTO_DELETED.line(format!("Auto removing address {address}")),
             Notice::Unrouted { address } => messages::UNROUTED.line(format!(
                 "Messages sent to address {address} match no queue, so they are acknowledged and dropped. If that is not \
                  intended, create a queue or set send-to-dla-on-no-route (logged once per address)"

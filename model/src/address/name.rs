@@ -45,6 +45,15 @@ pub enum Word<'p> {
 }
 
 impl WildcardSyntax {
+    /// The syntax of MQTT's topics.
+    #[doc(hidden)]
+    pub const MQTT: Self = Self {
+        delimiter: '/',
+        any_words: '#',
+        single_word: '+',
+        routing_enabled: true,
+    };
+
     /// Whether an unescaped wildcard character occurs anywhere in `name`, also inside a word: producers cannot send to
     /// such an address.
     pub fn is_wildcard(&self, name: &str) -> bool {
@@ -185,12 +194,7 @@ pub fn split_fqqn(name: &str) -> (&str, Option<&str>) {
 mod tests {
     use super::*;
 
-    const MQTT: WildcardSyntax = WildcardSyntax {
-        delimiter: '/',
-        any_words: '#',
-        single_word: '+',
-        routing_enabled: true,
-    };
+    const MQTT: WildcardSyntax = WildcardSyntax::MQTT;
 
     #[track_caller]
     fn check(pattern: &str, matching: &[&str], other: &[&str]) {

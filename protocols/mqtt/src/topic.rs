@@ -16,12 +16,7 @@ use crate::options::Options;
 use crate::shared_subscription;
 
 /// MQTT's delimiter and wildcards.
-const MQTT: WildcardSyntax = WildcardSyntax {
-    delimiter: '/',
-    any_words: '#',
-    single_word: '+',
-    routing_enabled: true,
-};
+const MQTT: WildcardSyntax = WildcardSyntax::MQTT;
 
 /// The address and routing type that a topic or filter maps to.
 #[derive(Clone, PartialEq, Eq, Debug)]

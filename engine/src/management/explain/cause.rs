@@ -69,6 +69,7 @@ const CAUSES: &[(&str, Class)] = &[
     ("purge-on-no-consumers", Routine),
     ("diverted", Routine),
     ("filter-mismatch", Routine),
+    ("auto-deleted", Loss),
     ("expired", Loss),
     ("dropped", Loss),
     ("refused", Loss),

@@ -76,6 +76,7 @@ fn removed(of: Subject<'_>, report: &mut Report) {
         (Fate::Deleted, "removed", "by an operator"),
         (Fate::Moved, "moved", "to another queue by an operator"),
         (Fate::Purged, "removed", "when the last consumer left (purge-on-no-consumers)"),
+        (Fate::Damaged, "removed", "because a page or a large body could not be read; the log names the file"),
         (Fate::Forwarded, "moved", "to another node"),
         (Fate::Merged, "consumed", "at the other broker during a split brain"),
         (Fate::Mirrored(Counter::Acknowledged), "acknowledged", at_source),
@@ -86,16 +87,19 @@ fn removed(of: Subject<'_>, report: &mut Report) {
         let note = recent(fate).map(|it| format!("{} {how}.", of.tell(it, what)));
         report.notes.extend(note);
     }
-    if let Some(it) = recent(Fate::Damaged) {
+}
+
+/// The queue may be missing, or may have been created again.
+pub(super) fn check_auto_deleted(of: Scene<'_>, queue: &str, report: &mut Report) {
+    if let Some((messages, at)) = of.router.own.auto_deleted.last(queue) {
         let text = format!(
-            "{} because a page or a large body could not be read.",
-            of.tell(it, "removed")
+            "The queue was auto-deleted {} ago, with {}.",
+            duration(of.age(at).max(1)),
+            counted(messages, "message")
         );
-        report.add(
-            "damaged",
-            text,
-            "The log names the file, which was set aside. Check the disk.",
-        );
+        let remedy =
+            "Set auto-delete-queues-message-count to 0, so that only an empty queue is deleted.";
+        report.add_if(of.age(at) < RECENT, "auto-deleted", text, remedy);
     }
 }
 

@@ -3,8 +3,12 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::WildcardSyntax;
+
 use super::report::Report;
 use super::{EXAMINED_MAX, Scene};
+use crate::context::Context;
+use crate::routing::plan::is_read_as_stream;
 
 /// Longer names are not compared.
 const NAME_MAX: usize = 255;
@@ -28,6 +32,17 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
                 why(name),
             )
         }
+        (Some(address), None)
+            if is_read_as_stream(of.cx, asked)
+                && of.router.pages.is_sure_of_history(of.cx, address) =>
+        {
+            let detail = " That is an address whose history keeps its durable messages for stream consumers.";
+            (detail.to_owned(), of.shell.route(asked))
+        }
+        (None, _) if let Some(address) = topic_address(of.cx, asked) => (
+            format!(" As an MQTT topic, that is the address {address}."),
+            of.shell.route(&address),
+        ),
         (Some(address), None) => {
             let detail = " That is an address without queues, so its messages are not kept.";
             let routing = if address.record.anycast {
@@ -47,6 +62,13 @@ pub(super) fn report(of: Scene<'_>, asked: &str, report: &mut Report) {
         format!("There is no queue {asked}.{detail}"),
         remedy,
     );
+}
+
+/// The address of a name that is no address, and looks like an MQTT topic.
+pub(in crate::management) fn topic_address(cx: &Context, name: &str) -> Option<String> {
+    let address = WildcardSyntax::MQTT.convert(name, &cx.settings.wildcard);
+    let is_topic = name.contains('/') && address != name && cx.state.addresses.id(name).is_none();
+    is_topic.then(|| address.into_owned())
 }
 
 /// The name with the fewest edits from `asked`, ignoring case, if that is few enough for a typing mistake.

@@ -10,7 +10,7 @@ mod forwarding;
 mod history;
 mod holders;
 mod inquiry;
-mod missing;
+pub(super) mod missing;
 pub(super) mod permissions;
 mod producers;
 mod report;
@@ -181,6 +181,7 @@ impl<'a> Scene<'a> {
             permissions::check_missing(self, asked, user, &mut report);
             throttling::check_address(self, address, &mut report);
         }
+        history::check_auto_deleted(self, part.unwrap_or(asked), &mut report);
         producers::check_replica(self.management.backup, &mut report);
         report
     }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use hind_model::id::MessageId;
 use hind_model::json::Json;
 
+use super::explain::missing::topic_address;
 use super::explain::wording::{counted, excerpt};
 use super::explain::{EXAMINED_MAX, Scene, similar};
 use super::handler::{Handler, operation};
@@ -177,6 +178,9 @@ impl Trace<'_> {
         if let Some(other) = similar::consumed_name(Scene::new(self.look), address, address) {
             self.notes
                 .push(format!("A consumer waits on the similar name {other}."));
+        }
+        if let Some(topic) = topic_address(self.look.cx, address) {
+            self.notes.push(format!("An MQTT client that publishes to {address} sends to the address {topic}. Ask for that one."));
         }
         let queues = Vec::from_iter(self.queues.iter().take(LISTED_MAX));
         Json::object([

@@ -30,7 +30,7 @@ use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
 use crate::context::Context;
 use crate::incident::DeadReason;
-use crate::routed::Chosen;
+use crate::routed::{Chosen, SeenId};
 use diverts::Path;
 use groups::{Assignment, is_grouped};
 use view::View;
@@ -39,6 +39,7 @@ use view::View;
 #[derive(Debug)]
 pub(crate) struct Plan {
     pub first: Hop,
+    pub duplicate: Option<SeenId>,
     pub advances: Advances,
 }
 

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use hind_engine::merge::{MergeSource, Progress, Step, Tail};
+use hind_engine::merge::{Item, MergeSource, Progress, Step, Tail};
 use hind_engine::state::State;
 use hind_engine::storage::Level;
 use hind_engine::storage::file::File;
+use hind_engine::storage::record::Record;
 use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_model::id::PageId;
 use hind_model::time::Instant;
@@ -102,6 +103,9 @@ impl OutgoingMerge {
         while !self.ended && self.reads.is_none() && self.sent - self.confirmed < WINDOW {
             self.sent += 1;
             match walk.next(state) {
+                Step::Give(Item::Record(Record::History(_))) if level < Level::THIRD => {
+                    self.sent -= 1
+                }
                 Step::Give(item) => items.push(item.encode_at(level)),
                 Step::End => {
                     self.ended = true;

@@ -38,6 +38,10 @@ subject! {
         meaning: "An address was removed from the configuration, and is deleted.";
     QUEUE_UNDEPLOYED = AMQ224077, Info,
         meaning: "A queue was removed from the configuration, and is deleted.";
+    QUEUE_AUTO_DELETED = AMQ224112, Info,
+        meaning: "An unused queue is deleted because of `auto-delete-queues`. The line counts the messages that go with it.";
+    ADDRESS_AUTO_DELETED = AMQ224113, Info,
+        meaning: "An unused address is deleted because of `auto-delete-addresses`.";
     UNROUTED = HIND3001, Warn,
         meaning: "A message matched no queue of its address. It was acknowledged to the producer and dropped. Logged once \
             per address.",

@@ -6,7 +6,7 @@ use hind_model::json::Json;
 use hind_model::management::Resource;
 
 use super::*;
-use crate::scenarios::management::queries::invoke;
+use crate::scenarios::management::queries::{invoke, queue};
 
 /// The result of an operation of the broker.
 pub(super) fn call(broker: &mut Broker, operation: &str, parameters: &str) -> Json {
@@ -237,4 +237,16 @@ fn bad_parameters_are_refused_and_change_nothing() {
         assert!(why.contains(expected), "{parameters}: {why}");
     }
     assert_eq!((broker.count("q"), events(&mut broker)), (1, Vec::new()));
+}
+
+#[test]
+fn a_retried_message_does_not_enter_its_history_again() {
+    let mut broker = keeping(ON);
+    broker.send_many(1, "q", 0..3);
+    broker.send_many(1, "held", 0..1);
+    broker.query_value(invoke(queue("q"), "moveMessages", r#"[null,"held"]"#));
+    assert_eq!(broker.count("q"), 0);
+    broker.query_value(invoke(queue("held"), "retryMessages", "[]"));
+    assert_eq!(broker.count("q"), 3);
+    assert_eq!(read(&mut broker, "q", "first"), numbered(0..3));
 }

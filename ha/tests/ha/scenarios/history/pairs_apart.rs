@@ -78,7 +78,7 @@ fn a_history_begins_while_a_peer_of_level_3_is_away() {
 }
 
 #[test]
-fn a_merge_appends_the_unconsumed_messages_of_the_broker_that_yields() {
+fn a_merge_appends_the_queued_and_then_the_consumed_messages_of_the_broker_that_yields() {
     let mut pair = Pair::with(|it| with_history(available(it), ON));
     pair.pass(500);
     send(&mut pair, 0, 0..13);
@@ -97,7 +97,8 @@ fn a_merge_appends_the_unconsumed_messages_of_the_broker_that_yields() {
     let active = heal(&mut pair);
     pair.pass(500);
     let (own, other) = [(100, 200), (200, 100)][active];
-    let merged = counted((0..13).chain(own..own + 30).chain(other + 2..other + 30));
+    let of_other = (other + 2..other + 30).chain(other..other + 2);
+    let merged = counted((0..13).chain(own..own + 30).chain(of_other));
     assert_eq!(history(&mut pair, active), merged);
     pair.kill(active);
     pair.pass(5_000);
@@ -149,4 +150,28 @@ fn a_merged_message_enters_the_history_once_whichever_of_its_addresses_pages() {
         let merged = counted((own..own + 7).chain(other..other + 7));
         assert_eq!(history(&mut pair, active), merged, "{limits:?}");
     }
+}
+
+#[test]
+fn a_merge_keeps_the_messages_of_an_address_that_is_only_a_stream() {
+    let mut pair = Pair::with(|it| with_history(available(it), ON));
+    pair.pass(500);
+    let publish = |pair: &mut Pair, side: usize, numbers: Range<u32>| {
+        pair.brokers[side].connect(1, "a");
+        for number in numbers {
+            pair.brokers[side].send(1, message("q", &format!("m{number}")), Some(Multicast));
+        }
+        pair.exchange();
+        pair.brokers[side].lose(1);
+    };
+    publish(&mut pair, 0, 0..13);
+    pair.cut();
+    pair.pass(5_000);
+    publish(&mut pair, 0, 100..130);
+    publish(&mut pair, 1, 200..230);
+    let active = heal(&mut pair);
+    pair.pass(500);
+    let (own, other) = [(100, 200), (200, 100)][active];
+    let merged = counted((0..13).chain(own..own + 30).chain(other..other + 30));
+    assert_eq!(history(&mut pair, active), merged);
 }

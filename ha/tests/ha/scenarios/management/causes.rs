@@ -58,6 +58,7 @@ const STAGES: &[(&str, Stage)] = &[
     ("suspended", Alone(failing_back)),
     ("min-in-sync", Alone(|| { let [primary, _] = min_in_sync::alone(pairs::settings).brokers; primary })),
     ("cluster-credentials", Alone(|| { let mut settings = clustered(0, Settings::default()); settings.cluster.user = None; super::explain::staged(Broker::come_up(settings), "") })),
+    ("auto-deleted", Alone(|| { let mut it = super::explain::plain(r#","auto-delete":true,"auto-delete-message-count":-1"#); it.produce_for_q(2); it.consume_from_q(2); it.lose(2); it.pass(31_000); it })),
     ("missing", On(None, DEFAULTS, |_| {})),
     ("disk-full", On(PLAIN, DEFAULTS, |it| it.input(Input::DiskUsage(DiskUsage { total: 100, free: 1 })))),
     ("paused", On(PLAIN, DEFAULTS, |it| { it.call(queue("q"), "pause", "[]"); it.produce_for_q(2) })),

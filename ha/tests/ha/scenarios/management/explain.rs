@@ -623,3 +623,13 @@ fn a_message_that_requires_a_role_which_no_consumer_has_is_explained() {
     broker.consume_from_q(3);
     assert_eq!(broker.causes(), HEALTHY);
 }
+
+#[test]
+fn an_address_that_is_only_a_stream_needs_no_queue() {
+    let mut broker = crate::scenarios::history::keeping(crate::scenarios::history::ON);
+    broker.send(1, message("events", "x"), Some(Multicast));
+    let asked = r#"["events",null]"#;
+    assert_eq!(broker.findings(asked, "cause"), ["missing"]);
+    assert!(broker.findings(asked, "text")[0].contains("history keeps"));
+    assert!(broker.findings(asked, "remedy")[0].starts_with("hind route"));
+}

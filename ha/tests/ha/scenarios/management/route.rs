@@ -314,3 +314,19 @@ fn malformed_options_are_refused_with_their_reason() {
         assert!(fault.message.contains(reason), "{}", fault.message);
     }
 }
+
+#[test]
+fn an_mqtt_topic_is_answered_with_its_address() {
+    let mut broker = super::explain::plain("");
+    for operation in ["explainRoute", "explainQueue"] {
+        let answer = broker.query_value(invoke(
+            Resource::broker(),
+            operation,
+            r#"["plant/hall/temp",null]"#,
+        ));
+        assert!(
+            answer.to_word().contains("address plant.hall.temp"),
+            "{answer}"
+        );
+    }
+}

@@ -4,6 +4,7 @@
 use hind_engine::management::facts::LockState;
 
 use super::*;
+use crate::scenarios::history;
 
 #[test]
 fn a_mirrored_message_keeps_its_priority_and_expiration_and_shows_no_further_property() {
@@ -358,4 +359,25 @@ fn a_mirror_whose_queue_is_deleted_sends_everything_to_its_new_target() {
     let mut target = site(3, &small(), None);
     source.mirror_to(&mut target);
     assert_eq!(target.consume_all("orders"), numbered(0..25));
+}
+
+#[test]
+fn a_message_that_only_a_history_takes_is_mirrored() {
+    let mut target = history::keeping(history::ON);
+    let mut source = Broker::come_up_as(
+        1,
+        history::with_history(Settings::default(), history::ON),
+        PairOptions::default(),
+    );
+    source.sites = sites(mirror());
+    source.restart();
+    for number in 0..3 {
+        source.send(1, message("events", &format!("m{number}")), Some(Multicast));
+    }
+    let events = source.mirror_events();
+    assert_eq!(target.apply_events(&events), events.len());
+    assert_eq!(
+        history::read(&mut target, "events", "first"),
+        history::numbered(0..3)
+    );
 }
