@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why a message leaves a queue for good.
 
-use crate::incident::DeadReason;
-
 /// Why a message leaves a queue for good. [`Queue::count_fate`](crate::queue::Queue::count_fate) counts each, so the messages
 /// that a queue was given equal those that it has plus their fates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +29,31 @@ pub(crate) enum Fate {
     Mirrored(Counter),
     /// The other broker of the pair has finished with it during a split brain.
     Merged,
+}
+
+/// Why a message was dead-lettered.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum DeadReason {
+    /// `max-delivery-attempts`.
+    Attempts,
+    /// Its consumer rejected it.
+    Rejected,
+    /// It had no queue.
+    Unroutable,
+    /// A management operation.
+    Operator,
+}
+
+impl DeadReason {
+    /// The value of [`DEAD_REASON`](hind_model::message::properties::DEAD_REASON).
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Attempts => "attempts",
+            Self::Rejected => "rejected",
+            Self::Unroutable => "unroutable",
+            Self::Operator => "operator",
+        }
+    }
 }
 
 /// Artemis's counters of the messages that have left a queue.

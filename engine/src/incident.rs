@@ -29,31 +29,6 @@ pub(crate) enum Incident {
     Redelivered,
 }
 
-/// Why a message was dead-lettered.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum DeadReason {
-    /// `max-delivery-attempts`.
-    Attempts,
-    /// Its consumer rejected it.
-    Rejected,
-    /// It had no queue.
-    Unroutable,
-    /// A management operation.
-    Operator,
-}
-
-impl DeadReason {
-    /// The value of [`DEAD_REASON`](hind_model::message::properties::DEAD_REASON).
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Attempts => "attempts",
-            Self::Rejected => "rejected",
-            Self::Unroutable => "unroutable",
-            Self::Operator => "operator",
-        }
-    }
-}
-
 /// The incidents of one address or queue. Most have none, and then pay one pointer. Times are in ms since 1970.
 #[derive(Debug, Default)]
 pub(crate) struct Incidents(Option<Box<Counts>>);
@@ -198,9 +173,9 @@ mod tests {
     fn a_steady_stream_is_counted_over_the_last_minutes_and_forgotten_after_it_ends() {
         let mut incidents = Incidents::default();
         for minute in 0..=61 {
-            incidents.add(Incident::Expired, 2, minute, minute * MINUTE);
+            incidents.add(Incident::Dropped, 2, minute, minute * MINUTE);
         }
-        let recent = |minute| incidents.recent(Incident::Expired, minute * MINUTE);
+        let recent = |minute| incidents.recent(Incident::Dropped, minute * MINUTE);
         let expected = |count, first| Recent {
             count,
             first: first * MINUTE,
@@ -210,8 +185,8 @@ mod tests {
         assert_eq!(recent(61), Some(expected(14, 55)));
         assert_eq!(recent(65), Some(expected(4, 60)));
         assert_eq!(recent(66), None);
-        assert_eq!(incidents.total(Incident::Expired), 124);
-        assert_eq!(incidents.total(Incident::Replaced), 0);
+        assert_eq!(incidents.total(Incident::Dropped), 124);
+        assert_eq!(incidents.total(Incident::Refused), 0);
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub(crate) mod commit_part;
 pub(crate) mod deleted_backlog;
 mod digest;
 pub mod duplicate_id_cache;
+mod fates;
 mod files;
 mod histories;
 mod logged;

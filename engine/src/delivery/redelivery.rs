@@ -12,8 +12,8 @@ use hind_model::message::properties::{DELIVERY_FAILURE_CAUSE, Value};
 use hind_model::trace::Settlement;
 
 use crate::context::Context;
-use crate::fate::Fate;
-use crate::incident::{DeadReason, Incident, REDELIVERIES};
+use crate::fate::{DeadReason, Fate};
+use crate::incident::{Incident, REDELIVERIES};
 use crate::notice::Notice;
 use crate::queue_operation::remove::{remove_message, remove_messages};
 use crate::routing::Router;

@@ -10,8 +10,8 @@ use super::{bridge, broker_connection, cluster_connection};
 use crate::address::histories::History;
 use crate::address::registry::Address;
 use crate::bridge::Bridge;
-use crate::fate::{Counter, Fate};
-use crate::incident::{DeadReason, Incident, Incidents};
+use crate::fate::{Counter, DeadReason, Fate};
+use crate::incident::{Incident, Incidents};
 use crate::queue::{Entry, Place, Queue};
 
 pub(super) const BROKER: &[Attribute<()>] = &[

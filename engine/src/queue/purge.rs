@@ -41,6 +41,10 @@ impl Queue {
         self.pauses.purge = true;
     }
 
+    pub(crate) fn is_purging(&self) -> bool {
+        self.pauses.purge
+    }
+
     /// The fate of the messages of a purge that begins now.
     pub(crate) fn fate_in_purge(&self) -> Fate {
         match self.options.purge_on_no_consumers && self.has_no_consumers() {

@@ -8,7 +8,6 @@ use super::Queue;
 use crate::address::ledger::Ledger;
 use crate::fate::{Counter, Fate};
 use crate::incident::{Incident, Incidents};
-use crate::state::State;
 
 /// The number and size of a set of messages, and of the durable ones among them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -138,25 +137,5 @@ impl Queue {
     /// Sets one counter of the messages that have left to zero.
     pub(crate) fn reset_counter(&mut self, counter: Counter) {
         *self.counters.of(counter) = 0;
-    }
-}
-
-impl State {
-    /// Checks that each queue's added messages equal those present plus their fates. That holds until a counter is reset.
-    ///
-    /// # Panics
-    /// If they do not.
-    #[doc(hidden)]
-    pub fn check_fates(&self) {
-        // A purge counts paged messages before it has removed their entries in memory.
-        for queue in self.queues.by_id().filter(|it| !it.pauses.purge) {
-            let (of, present) = (queue.counters, self.message_count(queue.id()));
-            let left = of.acknowledged + of.expired + of.killed + of.replaced;
-            let name = queue.name();
-            assert!(
-                of.added == present + left,
-                "the queue {name} has {present} messages, and counts {of:?}"
-            );
-        }
     }
 }

@@ -13,7 +13,7 @@ use super::origin::Origin;
 use super::plan::{Arrival, Plan};
 use super::{Router, Target};
 use crate::context::Context;
-use crate::incident::DeadReason;
+use crate::fate::DeadReason;
 use crate::queue::Queue;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::turn::Turn;

@@ -16,7 +16,7 @@ use hind_model::time::Instant;
 
 use crate::cluster::destination::Destination;
 use crate::cluster::member::MemberId;
-use crate::incident::DeadReason;
+use crate::fate::DeadReason;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::roaming::unwrap_message;

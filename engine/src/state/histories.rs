@@ -19,7 +19,9 @@ impl State {
             HistoryRecord::Offset(offset) => offset.id.0,
             HistoryRecord::Removed(id) => id.0,
         };
-        self.highest_id = self.highest_id.max(id);
+        // No other record has the id of a message that reached no queue.
+        let message = record.message().map_or(0, |it| it.message.id.0);
+        self.highest_id = self.highest_id.max(id).max(message);
         self.histories.apply(record, &mut self.pages, live);
     }
 

@@ -8,8 +8,8 @@ use super::wording::{counted, duration, excerpt};
 use super::{Scene, Subject, similar};
 use crate::address::registry::Address;
 use crate::cluster::outbound::is_announced;
-use crate::fate::{Counter, Fate};
-use crate::incident::{DeadReason, Incident, RECENT, REDELIVERIES, Recent};
+use crate::fate::{Counter, DeadReason, Fate};
+use crate::incident::{Incident, RECENT, REDELIVERIES, Recent};
 use crate::routing::undelivered::Cause;
 
 pub(super) fn check(of: Subject<'_>, report: &mut Report) {

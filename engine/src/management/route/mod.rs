@@ -98,7 +98,16 @@ impl Trace<'_> {
             arrival,
             self.look.now.wall,
         );
-        let hop = planner.route(message.into(), arrival, None, None);
+        let message = Arc::new(message);
+        // As for a send, what a plan creates can change that plan.
+        let hop = loop {
+            let drafted = planner.view.drafted();
+            let hop = planner.route(Arc::clone(&message), arrival, None, None);
+            if planner.view.drafted() == drafted {
+                break hop;
+            }
+            planner = Planner::new(planner.view, self.look.now);
+        };
         self.describe(&planner.view, &hop, &mut Vec::new());
         match hop.has_destination() {
             true => End::Routed,

@@ -29,7 +29,7 @@ use super::undelivered::{Cause, dead_copy_of};
 use crate::address::divert::Divert;
 use crate::cluster::registry::RoutingKey;
 use crate::context::Context;
-use crate::incident::DeadReason;
+use crate::fate::DeadReason;
 use crate::routed::{Chosen, SeenId};
 use diverts::Path;
 use groups::{Assignment, is_grouped};

@@ -218,9 +218,6 @@ impl Broker {
         self.topology = effects.topology.or(self.topology.take());
         if self.is_checked {
             self.node.engine().state().check();
-            if std::env::var_os("FATES").is_some() && self.node.activation().serves() {
-                self.node.engine().state().check_fates();
-            } // TEMP
         }
         self.requests.extend(effects.disk);
         if std::mem::replace(&mut self.is_busy, true) {

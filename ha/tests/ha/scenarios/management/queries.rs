@@ -32,7 +32,7 @@ fn caller(user: &str) -> Caller {
     }
 }
 
-pub(super) fn queue(name: &str) -> Resource {
+pub(crate) fn queue(name: &str) -> Resource {
     Resource::new(Kind::Queue, name)
 }
 
