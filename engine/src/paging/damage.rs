@@ -2,6 +2,7 @@
 //! Unreadable pages: their messages are reported as lost, and their files are kept.
 
 use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+use hind_model::ordered::OrderedSet;
 
 use super::Depager;
 use super::depage::{Pass, end_read};
@@ -38,11 +39,20 @@ pub(super) fn report_lost(
     what: Option<String>,
     turn: &mut Turn<'_>,
 ) {
+    if lost.is_empty() && what.is_none() {
+        return;
+    }
+    // A message that was read before the damage is intact in memory.
+    let entries = cx.state.queues.get(id).into_iter().flat_map(|it| it.entries());
+    let places = entries.filter_map(|(_, entry)| entry.paged.filter(|it| it.page == page_id));
+    let in_memory = OrderedSet::from_iter(places.map(|it| it.index));
     let Some(page) = cx.state.pages.get_mut(page_id) else {
         return;
     };
     let share = page.share(id);
-    let pending = |index: &&u32| share.is_some_and(|share| share.pending.contains(**index));
+    let pending = |index: &&u32| {
+        share.is_some_and(|share| share.pending.contains(**index)) && !in_memory.contains(*index)
+    };
     let lost: Vec<u32> = lost.iter().filter(pending).copied().collect();
     let first = !page.damaged && (what.is_some() || !lost.is_empty());
     let address = page.address;
