@@ -2,6 +2,7 @@
 //! The message engine: the broker's semantics, without I/O. Start at [`engine::Engine`].
 #![forbid(unsafe_code)]
 
+mod additions;
 pub mod address;
 pub mod audit;
 mod body_references;
@@ -10,6 +11,7 @@ mod capacity;
 pub mod client_session;
 mod cluster;
 mod compat;
+mod connector_url;
 mod consumer_key;
 mod context;
 mod delivery;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's settings, and their changes at run time by a reload or by management.
 
-pub(crate) mod additions_json;
 pub(crate) mod address_json;
 pub(crate) mod bridge_json;
 pub(crate) mod divert_json;

@@ -70,9 +70,8 @@ impl ConnectionRouters {
         let mut state = self.state.lock();
         state.is_started = true;
         state.running.clear();
-        if !state.configured.is_empty() {
-            self.deploy(&mut state);
-        }
+        // Also without any router, so that the engine deletes the caches of removed ones.
+        self.deploy(&mut state);
     }
 
     /// The node has stopped serving.

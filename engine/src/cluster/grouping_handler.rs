@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::id::{QueueId, SettingId};
+use hind_model::id::QueueId;
 use hind_model::message::{Properties, PropertiesBuilder, Value};
 use hind_model::time::{Instant, Now};
 
@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
-use crate::storage::record::{ClusterEntry, Record, Table};
+use crate::storage::record::{Record, Row, RowKey, Table};
 use crate::turn::Turn;
 
 pub(crate) const PROPOSAL: &str = "PROPOSAL";
@@ -113,8 +113,10 @@ impl Cluster {
         };
         let grouping = &mut self.grouping;
         for entry in stored {
-            let assignment = assignment(entry.value.clone(), Some(grouping.epoch), turn.now);
-            grouping.assignments.insert(entry.key.clone(), assignment);
+            if let Row::Group { key, queue } = &*entry.row {
+                let assignment = assignment(queue.clone(), Some(grouping.epoch), turn.now);
+                grouping.assignments.insert(key.clone(), assignment);
+            }
         }
         let reaps = handler.group_timeout.is_some() && !handler.reaper_period.is_zero();
         grouping.reaper_due = reaps.then(|| turn.now.monotonic.after(handler.reaper_period));
@@ -310,14 +312,9 @@ impl Cluster {
         let mut decided_in = None;
         if is_decider(&cx.settings) {
             decided_in = Some(self.grouping.epoch);
-            let entry = ClusterEntry {
-                id: SettingId(cx.new_id(turn)),
-                table: Table::Groups,
-                key: key.clone(),
-                time: turn.now.wall,
-                value: queue.clone(),
-            };
-            cx.commit(None, &[Record::ClusterEntry(entry)], true, turn);
+            let (key, queue) = (key.clone(), queue.clone());
+            let record = cx.row_record(Row::Group { key, queue }, turn.now.wall, turn);
+            cx.commit(None, &[record], true, turn);
         } else {
             Proposal::new(key, &queue).send(cx, pages, self, PROPOSAL, turn);
         }
@@ -412,8 +409,7 @@ impl Cluster {
         turn: &mut Turn<'_>,
     ) -> Option<Arc<str>> {
         cx.spend(ASSIGNMENT);
-        let stored = cx.state.cluster_entries().of(Table::Groups).get(key);
-        let removal = stored.map(|it| Record::SettingRemoved(it.id));
+        let removal = cx.state.cluster_entries().removal(RowKey::Group(key));
         cx.commit(None, removal.as_slice(), true, turn);
         let name = self.grouping.assignments.remove(key)?.queue;
         let local = name

@@ -21,16 +21,14 @@ use crate::context::Context;
 use crate::paging::PageStore;
 use crate::routed::Routed;
 use crate::state::State;
-use crate::state::cluster_entries::weight;
-use crate::storage::record::{ClusterEntry, MessageRecord, Record, Table};
+use crate::state::cluster_entries::weight_of;
+use crate::storage::record::{ClusterEntry, MessageRecord, Record, Row, RowKey, Table};
 use crate::turn::{Turn, Unit};
 
 /// Marks a retained message for a member, and holds its address. An empty body is a deletion.
 pub(super) const RETAINED_AT: &str = "_HIND_RetainedAt";
 /// Holds its expiration.
 const EXPIRES: &str = "_HIND_Expires";
-/// The value of a deletion that the other nodes know without this one.
-const ELSEWHERE: &str = "elsewhere";
 /// The most retained messages on one store-and-forward queue.
 const WINDOW: usize = 1_024;
 /// The memory of the remembered deletions, in bytes. Beyond it, the oldest are forgotten.
@@ -61,8 +59,7 @@ impl<'a> Version<'a> {
     fn current(state: &'a State, address: &str) -> Option<Self> {
         let deletion = state
             .cluster_entries()
-            .of(Table::Deletions)
-            .get(address)
+            .entry(RowKey::Deletion(address))
             .map(|it| Self {
                 time: it.time,
                 is_deletion: true,
@@ -80,7 +77,7 @@ pub(crate) fn supersede(state: &State, message: &mut Arc<Message>, unit: &mut Un
         Arc::make_mut(message).timestamp = current.time.saturating_add(1);
     }
     match message.body.is_empty() {
-        true => remember_deletion(state, message, "", unit),
+        true => remember_deletion(state, message, true, unit),
         false => forget_deletion(state, message, unit),
     }
 }
@@ -109,37 +106,31 @@ pub(crate) fn remember_expiry(
 ) {
     if let Some(mut message) = cx.state.retained().get(id).map(|it| Message::clone(it)) {
         message.id = MessageId(cx.new_id(turn));
-        remember_deletion(&cx.state, &message, ELSEWHERE, unit);
+        remember_deletion(&cx.state, &message, false, unit);
     }
 }
 
 /// Adds the deletion of the retained message at the address of `message` to `unit`, with that message's id and timestamp.
-fn remember_deletion(state: &State, message: &Message, origin: &str, unit: &mut Unit) {
-    let entry = ClusterEntry {
-        id: SettingId(message.id.0),
-        table: Table::Deletions,
-        key: split_fqqn(&message.address).0.into(),
-        time: message.timestamp,
-        value: origin.into(),
-    };
+/// `is_own`: a client of this node has made it, so the other nodes do not know of it.
+fn remember_deletion(state: &State, message: &Message, is_own: bool, unit: &mut Unit) {
+    let address = split_fqqn(&message.address).0.into();
+    let row = Row::Deletion { address, is_own };
+    let entry = ClusterEntry::new(SettingId(message.id.0), message.timestamp, row);
     let deletions = state.cluster_entries().of(Table::Deletions);
-    let mut bytes = deletions.bytes() + weight(&entry.key, origin);
+    let mut bytes = deletions.bytes() + weight_of(&entry);
     for oldest in deletions.after(0) {
         if bytes <= DELETION_BYTES_MAX {
             break;
         }
-        bytes -= weight(&oldest.key, &oldest.value);
+        bytes -= weight_of(oldest);
         unit.push(Record::SettingRemoved(oldest.id));
     }
     unit.push(Record::ClusterEntry(entry));
 }
 
 fn forget_deletion(state: &State, message: &Message, unit: &mut Unit) {
-    let deletion = state
-        .cluster_entries()
-        .of(Table::Deletions)
-        .get(split_fqqn(&message.address).0);
-    unit.extend(deletion.map(|it| Record::SettingRemoved(it.id)));
+    let key = RowKey::Deletion(split_fqqn(&message.address).0);
+    unit.extend(state.cluster_entries().removal(key));
 }
 
 /// The records that apply a member's retained message or deletion; none if this node has a later one. No subscriber gets it: a
@@ -179,7 +170,7 @@ pub(crate) fn apply_retained(
         .map(|it| Record::RetainedRemoved(it.id));
     if message.body.is_empty() {
         unit.extend(before);
-        remember_deletion(state, &message, ELSEWHERE, &mut unit);
+        remember_deletion(state, &message, false, &mut unit);
     } else if cx
         .state
         .retained()
@@ -272,21 +263,25 @@ fn has_capacity(state: &State, member: &Member, peer: &Peer) -> bool {
 /// A retained message or a deletion.
 enum Change<'a> {
     Retained(&'a Message),
-    Deleted(&'a ClusterEntry),
+    Deleted {
+        entry: &'a ClusterEntry,
+        address: &'a str,
+        is_own: bool,
+    },
 }
 
 impl Change<'_> {
     fn id(&self) -> u64 {
         match self {
             Self::Retained(message) => message.id.0,
-            Self::Deleted(entry) => entry.id.0,
+            Self::Deleted { entry, .. } => entry.id.0,
         }
     }
 
     fn address(&self) -> &str {
         match self {
             Self::Retained(message) => split_fqqn(&message.address).0,
-            Self::Deleted(entry) => &entry.key,
+            Self::Deleted { address, .. } => address,
         }
     }
 
@@ -294,7 +289,7 @@ impl Change<'_> {
     fn is_own(&self) -> bool {
         match self {
             Self::Retained(message) => !message.published.as_ref().is_some_and(|it| it.stored),
-            Self::Deleted(entry) => entry.value.is_empty(),
+            Self::Deleted { is_own, .. } => *is_own,
         }
     }
 
@@ -302,7 +297,7 @@ impl Change<'_> {
     fn to_message(&self) -> Message {
         let mut message = match self {
             Self::Retained(message) => Message::clone(message),
-            Self::Deleted(entry) => Message {
+            Self::Deleted { entry, .. } => Message {
                 timestamp: entry.time,
                 ..Message::new(ADDRESS.into(), Kind::Bytes, Bytes::new())
             },
@@ -331,7 +326,17 @@ fn next_change<'a>(state: &'a State, peer: &Peer) -> Option<Change<'a>> {
         .next();
     let changes = retained.map(|it| Change::Retained(it)).into_iter();
     changes
-        .chain(deleted.map(Change::Deleted))
+        .chain(deleted.and_then(|entry| match *entry.row {
+            Row::Deletion {
+                ref address,
+                is_own,
+            } => Some(Change::Deleted {
+                entry,
+                address,
+                is_own,
+            }),
+            _ => None,
+        }))
         .min_by_key(Change::id)
 }
 

@@ -10,7 +10,7 @@ use hind_model::site::mirror::MirrorId;
 
 use super::mirrors::MirrorWriter;
 use crate::address::pages::Stage;
-use crate::storage::record::{Record, Table};
+use crate::storage::record::{Row, RowKey, Span, Table};
 use crate::turn::Turn;
 
 /// How far a span grows beyond the id that it must cover, so that few messages need a record.
@@ -20,34 +20,12 @@ const AHEAD: u64 = 1_024;
 #[derive(Debug, Default)]
 pub(crate) struct Spans(OrderedMap<PageId, Vec<Span>>);
 
-/// The range of the ids of one origin's messages in a page.
-#[derive(Debug)]
-struct Span {
-    origin: Arc<str>,
-    first: u64,
-    last: u64,
-}
-
 impl Spans {
     /// Whether the page may hold a message with this mark.
     pub fn covers(&self, page: PageId, message: MirrorId<'_>) -> bool {
         let mut spans = self.0.get(&page).into_iter().flatten();
         spans.any(|it| (it.first..=it.last).contains(&message.id) && *it.origin == *message.origin)
     }
-}
-
-fn key(page: PageId, origin: &str) -> Arc<str> {
-    format!("{} {origin}", page.0).into()
-}
-
-fn parse(key: &str, value: &str) -> Option<(PageId, Span)> {
-    let ((page, origin), (first, last)) = (key.split_once(' ')?, value.split_once(' ')?);
-    let span = Span {
-        origin: origin.into(),
-        first: first.parse().ok()?,
-        last: last.parse().ok()?,
-    };
-    Some((PageId(page.parse().ok()?), span))
 }
 
 impl MirrorWriter<'_> {
@@ -79,41 +57,32 @@ impl MirrorWriter<'_> {
         let span = &mut spans[at];
         span.first = span.first.min(message.id);
         span.last = span.last.max(message.id.saturating_add(AHEAD));
-        let value = format!("{} {}", span.first, span.last);
-        let record = self.entry_record(Table::MirrorSpans, key(page, message.origin), &value, turn);
+        let row = Row::MirrorSpan(page, span.clone());
+        let record = self.cx.row_record(row, turn.now.wall, turn);
         self.cx.commit(None, &[record], false, turn);
     }
 
     /// Removes the spans of deleted pages.
     fn prune_spans(&mut self, turn: &mut Turn<'_>) {
-        let (pages, mut keys) = (&self.cx.state.pages, Vec::new());
+        let (state, mut removals) = (&self.cx.state, Vec::new());
         self.cx.mirrors.spans.0.retain(|page, spans| {
-            let is_gone = pages.get(*page).is_none();
-            keys.extend(
-                spans
-                    .iter()
-                    .filter(|_| is_gone)
-                    .map(|it| key(*page, &it.origin)),
-            );
+            let is_gone = state.pages.get(*page).is_none();
+            for span in spans.iter().filter(|_| is_gone) {
+                let key = RowKey::MirrorSpan(*page, &span.origin);
+                removals.extend(state.cluster_entries().removal(key));
+            }
             !is_gone
         });
-        let removals = keys
-            .iter()
-            .filter_map(|it| self.cx.entry_removal(Table::MirrorSpans, it));
-        let removals: Vec<Record> = removals.collect();
         self.cx.commit(None, &removals, false, turn);
     }
 
     /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
     pub(crate) fn restore_spans(&mut self, turn: &mut Turn<'_>) {
-        let entries = self
-            .cx
-            .state
-            .cluster_entries()
-            .of(Table::MirrorSpans)
-            .after(0);
-        for (page, span) in entries.filter_map(|it| parse(&it.key, &it.value)) {
-            self.cx.mirrors.spans.0.entry(page).or_default().push(span);
+        for row in self.cx.state.cluster_entries().rows(Table::MirrorSpans) {
+            if let Row::MirrorSpan(page, span) = row {
+                let spans = self.cx.mirrors.spans.0.entry(*page).or_default();
+                spans.push(span.clone());
+            }
         }
         self.prune_spans(turn);
         let open = self

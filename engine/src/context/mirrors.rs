@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SettingId};
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
 use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::Mirror;
@@ -21,7 +21,7 @@ use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::Position;
-use crate::storage::record::{ClusterEntry, MessageRecord, Record, Route, Table};
+use crate::storage::record::{MessageRecord, Record, Route};
 use crate::turn::{Turn, Unit};
 
 /// The mirrors, and the events that are on their way to the mirrors' queues.
@@ -185,12 +185,6 @@ impl Context {
             copy.properties = identity.on(&copy.properties);
         }
     }
-
-    /// The record that removes such an entry, if it exists.
-    pub(crate) fn entry_removal(&self, table: Table, key: &str) -> Option<Record> {
-        let entry = self.state.cluster_entries().of(table).get(key);
-        entry.map(|it| Record::SettingRemoved(it.id))
-    }
 }
 
 impl MirrorWriter<'_> {
@@ -325,22 +319,5 @@ impl MirrorWriter<'_> {
         }
         self.cx.mirrors.staged.push_back((queue, id));
         Some(id)
-    }
-
-    /// The record that stores an entry of a mirror's table.
-    pub(crate) fn entry_record(
-        &mut self,
-        table: Table,
-        key: Arc<str>,
-        value: &str,
-        turn: &mut Turn<'_>,
-    ) -> Record {
-        Record::ClusterEntry(ClusterEntry {
-            id: SettingId(self.cx.new_id(turn)),
-            table,
-            key,
-            time: turn.now.wall,
-            value: value.into(),
-        })
     }
 }

@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::event::{Event, Refusal};
-use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, Ticket};
+use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, SettingId, Ticket};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
@@ -39,7 +39,7 @@ use crate::session::reviews::Reviews;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
 use crate::storage::Position;
-use crate::storage::record::Record;
+use crate::storage::record::{ClusterEntry, Record, Row};
 use crate::tracer::Tracer;
 use crate::turn::Turn;
 use callers::Callers;
@@ -217,6 +217,11 @@ impl Context {
         let record = Record::IdCounter(self.state.id_counter().max(self.next_id + ID_BLOCK));
         turn.storage.append(&record, false, self.id_margin > 0);
         self.state.apply(&record, turn.storage.live());
+    }
+
+    /// The record that stores a row, and replaces any with its key.
+    pub(crate) fn row_record(&mut self, row: Row, time: u64, turn: &mut Turn<'_>) -> Record {
+        Record::ClusterEntry(ClusterEntry::new(SettingId(self.new_id(turn)), time, row))
     }
 
     /// An upper bound of all message ids so far.

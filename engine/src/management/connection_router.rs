@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use hind_model::id::{SettingId, Ticket};
+use hind_model::id::Ticket;
 
 use super::Management;
 use super::facts::NodeRequest;
@@ -13,7 +13,7 @@ use super::host::HostRequest;
 use super::operation::{Attribute, Call, Outcome};
 use crate::context::Context;
 use crate::storage::Level;
-use crate::storage::record::{ClusterEntry, Record, Table};
+use crate::storage::record::{ClusterEntry, Record, Row, RowKey, Table};
 use crate::turn::Turn;
 
 /// What attributes show of a connection router.
@@ -30,7 +30,7 @@ pub struct RouterFacts {
 /// What the host's connection routers tell the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum RouterReport {
-    /// These are all routers now.
+    /// These are all routers now. The persisted caches of any others are deleted.
     Deployed(Vec<RouterFacts>),
     /// The router of this name waits for its persisted cache, as [`RouterRequest::Restore`].
     Started(Arc<str>),
@@ -105,17 +105,26 @@ impl Management {
         report: RouterReport,
         turn: &mut Turn<'_>,
     ) {
-        let stored = cx.state.cluster_entries().of(Table::RouterTargets);
+        let entries = cx.state.cluster_entries();
         match report {
-            RouterReport::Deployed(routers) => self.connection_routers = routers,
-            RouterReport::Started(router) => {
-                let prefix = stored_key(&router, "");
-                let own = stored.after(0).filter_map(|entry| {
-                    let key = entry.key.strip_prefix(&prefix)?;
-                    Some((key.into(), Arc::clone(&entry.value)))
-                });
+            RouterReport::Deployed(routers) => {
+                let is_removed = |entry: &&ClusterEntry| matches!(&*entry.row, Row::RouterTarget { router, .. } if routers.iter().all(|it| it.name != *router));
+                let removed = entries.of(Table::RouterTargets).after(0).filter(is_removed);
+                let unit = Vec::from_iter(removed.map(|it| Record::SettingRemoved(it.id)));
+                cx.commit(None, &unit, false, turn);
+                self.connection_routers = routers;
+            }
+            RouterReport::Started(name) => {
+                let own = entries
+                    .rows(Table::RouterTargets)
+                    .filter_map(|row| match row {
+                        Row::RouterTarget { router, key, node } if *router == name => {
+                            Some((Arc::clone(key), Arc::clone(node)))
+                        }
+                        _ => None,
+                    });
                 let restore = RouterRequest::Restore(own.collect());
-                let request = HostRequest::ConnectionRouter(router, restore);
+                let request = HostRequest::ConnectionRouter(name, restore);
                 // The tickets of operations begin at 1.
                 self.request_of_node(NodeRequest::Host(Ticket(0), request));
             }
@@ -124,28 +133,18 @@ impl Management {
                 key,
                 node_id,
             } => {
-                let key = stored_key(&router, &key);
-                let known = stored.get(&key).map(|it| it.id);
                 // Level 2 has no such table.
-                let node_id = node_id.filter(|_| turn.storage.allows(Level::THIRD));
-                let record = match (node_id, known) {
-                    (Some(value), _) => Record::ClusterEntry(ClusterEntry {
-                        id: SettingId(cx.new_id(turn)),
-                        table: Table::RouterTargets,
-                        key: key.into(),
-                        time: 0,
-                        value,
-                    }),
-                    (None, Some(id)) => Record::SettingRemoved(id),
-                    (None, None) => return,
+                let record = match node_id.filter(|_| turn.storage.allows(Level::THIRD)) {
+                    Some(node) => {
+                        Some(cx.row_record(Row::RouterTarget { router, key, node }, 0, turn))
+                    }
+                    None => {
+                        let (router, key) = (&*router, &*key);
+                        entries.removal(RowKey::RouterTarget { router, key })
+                    }
                 };
-                cx.commit(None, &[record], true, turn);
+                cx.commit(None, record.as_slice(), true, turn);
             }
         }
     }
-}
-
-/// A name from broker.xml cannot contain a NUL.
-fn stored_key(router: &str, key: &str) -> String {
-    format!("{router}\0{key}")
 }

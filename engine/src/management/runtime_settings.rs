@@ -4,12 +4,14 @@
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SettingId};
 
+use crate::additions::Additions;
 use crate::context::Context;
 use crate::routing::Router;
 use crate::routing::deploy::Deployment;
-use crate::settings::additions_json::Additions;
 use crate::storage::Level;
-use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
+use crate::storage::record::{
+    ClusterEntry, Record, Row, RowKey, SettingKind, SettingRecord, Table,
+};
 use crate::turn::Turn;
 
 /// The maximum number of run-time settings, connectors and bridges: each change of a setting copies all settings.
@@ -64,13 +66,13 @@ pub(super) fn store_with_additions(
     };
     let mut unit = vec![Record::Setting(record)];
     unit.extend(match has_additions {
-        true => Some(Record::ClusterEntry(ClusterEntry {
-            id: SettingId(router.cx.new_id(turn)),
-            table: Table::Stamps,
-            key: name.into(),
-            time: 0,
-            value: additions.stored().into(),
-        })),
+        true => {
+            let row = Row::Stamps {
+                pattern: name.into(),
+                additions,
+            };
+            Some(router.cx.row_record(row, 0, turn))
+        }
         false => additions_removal(router.cx, (kind, name)),
     });
     router.cx.commit(Some(from), &unit, true, turn);
@@ -98,56 +100,36 @@ pub(super) fn remove_setting(
 
 /// The record that removes the additions of a setting, if it has any.
 fn additions_removal(cx: &Context, (kind, name): (SettingKind, &str)) -> Option<Record> {
-    let removal = cx.entry_removal(Table::Stamps, name);
+    let removal = cx.state.cluster_entries().removal(RowKey::Stamps(name));
     removal.filter(|_| kind == SettingKind::Address)
 }
 
-/// Stores a connector or a bridge, replacing one of the same name. The caller has validated its value.
+/// Stores a connector or a bridge, replacing one of the same name.
 ///
 /// # Errors
 /// As for [`store_setting`].
-pub(super) fn store_entry(
+pub(super) fn store_row(
     cx: &mut Context,
     from: ConnectionId,
-    (table, name): (Table, &str),
-    value: &str,
+    row: Row,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let known = cx
-        .state
-        .cluster_entries()
-        .of(table)
-        .get(name)
-        .map(|it| it.id);
-    let entry = ClusterEntry {
-        id: known.map_or_else(|| new_id(cx, turn), Ok)?,
-        table,
-        key: name.into(),
-        time: 0,
-        value: value.into(),
-    };
+    let known = cx.state.cluster_entries().entry(row.key()).map(|it| it.id);
+    let entry = ClusterEntry::new(known.map_or_else(|| new_id(cx, turn), Ok)?, 0, row);
     cx.commit(Some(from), &[Record::ClusterEntry(entry)], true, turn);
     Ok(())
 }
 
 /// Removes a connector or a bridge. Returns whether it existed.
-pub(super) fn remove_entry(
+pub(super) fn remove_row(
     cx: &mut Context,
     from: ConnectionId,
-    (table, name): (Table, &str),
+    key: RowKey<'_>,
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(id) = cx
-        .state
-        .cluster_entries()
-        .of(table)
-        .get(name)
-        .map(|it| it.id)
-    else {
-        return false;
-    };
-    cx.commit(Some(from), &[Record::SettingRemoved(id)], true, turn);
-    true
+    let removal = cx.state.cluster_entries().removal(key);
+    cx.commit(Some(from), removal.as_slice(), true, turn);
+    removal.is_some()
 }
 
 /// The id of a new setting, connector or bridge, unless there are [`SETTINGS_MAX`] already.

@@ -10,12 +10,12 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 use hind_model::settings::ClusterSettings;
 
-use super::broker::connectors;
 use crate::bridge::group_name;
+use crate::connector_url;
 use crate::failure::Failure;
 use crate::settings::bridge_json::{self, References};
 use crate::settings::{address_json, divert_json, security_json};
-use crate::storage::record::{ClusterEntry, Record, SettingKind, SettingRecord, Table};
+use crate::storage::record::{ClusterEntry, Record, Row, SettingKind, SettingRecord};
 
 fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record {
     Record::Setting(SettingRecord {
@@ -26,14 +26,8 @@ fn record(id: SettingId, kind: SettingKind, name: &str, value: &Json) -> Record 
     })
 }
 
-fn entry(id: SettingId, table: Table, key: &str, value: &str, time: u64) -> Record {
-    Record::ClusterEntry(ClusterEntry {
-        id,
-        table,
-        key: key.into(),
-        time,
-        value: value.into(),
-    })
+fn entry(id: SettingId, time: u64, row: Row) -> Record {
+    Record::ClusterEntry(ClusterEntry::new(id, time, row))
 }
 
 fn reason(failure: Failure) -> String {
@@ -76,8 +70,8 @@ pub fn divert(id: SettingId, json: &Json) -> Result<Record, String> {
 
 /// A connector and its record; `None` unless the URL is `tcp://HOST[:PORT][?NAME=VALUE;…]`.
 pub fn connector(id: SettingId, name: &str, url: &str) -> Option<(Record, Connector)> {
-    let connector = connectors::parse(name, url)?;
-    Some((entry(id, Table::Connectors, name, url, 0), connector))
+    let connector = connector_url::parse(name, url)?;
+    Some((entry(id, 0, Row::connector(name, url)?), connector))
 }
 
 /// A bridge, from the JSON of `createBridge`. `added` are the connectors that management has added.
@@ -102,16 +96,12 @@ pub fn bridge(
         cluster,
     };
     let bridge = bridge_json::parse(json, &references)?;
-    Ok(entry(
-        id,
-        Table::Bridges,
-        &bridge.name,
-        &json.to_string(),
-        0,
-    ))
+    let (name, json) = (bridge.name, json.to_string().into());
+    Ok(entry(id, 0, Row::Bridge { name, json }))
 }
 
 /// A decision of the `LOCAL` grouping handler at `time`, ms since 1970. `key` is a group id, a dot and a routing name.
 pub fn group(id: SettingId, key: &str, cluster_name: &str, time: u64) -> Record {
-    entry(id, Table::Groups, key, cluster_name, time)
+    let (key, queue) = (key.into(), cluster_name.into());
+    entry(id, time, Row::Group { key, queue })
 }

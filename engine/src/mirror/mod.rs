@@ -33,7 +33,7 @@ use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
 use crate::storage::Level;
-use crate::storage::record::Table;
+use crate::storage::record::{Row, RowKey};
 use crate::turn::Turn;
 use permissions::Grant;
 use purge::Purge;
@@ -41,8 +41,6 @@ pub(crate) use reader::Read;
 use removal::Removals;
 use source::Jobs;
 
-/// The key of the entry in [`Table::Mirrors`] that raises the store of a target to the level of its marks.
-const TARGET: &str = "target";
 /// How often held messages are looked at if nothing else happens.
 const HELD_POLL: Duration = Duration::from_secs(1);
 
@@ -255,16 +253,14 @@ impl Mirrors {
                 "format level: a mirror's target needs a backup of this release that is in sync",
             ));
         }
+        // The entry raises the store to the level of its marks.
         if cx
             .state
             .cluster_entries()
-            .of(Table::Mirrors)
-            .get(TARGET)
+            .row(RowKey::MirrorTarget)
             .is_none()
         {
-            let record = cx
-                .for_mirrors()
-                .entry_record(Table::Mirrors, TARGET.into(), "", turn);
+            let record = cx.row_record(Row::MirrorTarget, turn.now.wall, turn);
             cx.commit(Some(from), &[record], true, turn);
         }
         self.links.insert(from, (grant, None));

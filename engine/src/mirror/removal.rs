@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_model::id::{ConnectionId, MessageId, PageId, QueueId};
+use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
@@ -21,7 +21,7 @@ use crate::queue::Place;
 use crate::queue_operation::remove::{remove_message, remove_paged};
 use crate::routed::Chosen;
 use crate::routing::Router;
-use crate::storage::record::{PagePlace, Record, Table};
+use crate::storage::record::{PagePlace, PendingAcknowledgement, Record, Row, RowKey, Table};
 use crate::turn::{Turn, Unit};
 
 /// The most acknowledgements that are stored. A further one replaces the oldest.
@@ -31,66 +31,11 @@ const STORED_MAX: usize = 100_000;
 #[derive(Debug, Default)]
 pub(super) struct Removals {
     pub locator: Locator,
-    /// The keys of the stored acknowledgements whose messages a consumer or a transaction holds.
-    held: OrderedMap<(QueueId, MessageId), Arc<str>>,
+    /// The stored acknowledgements whose messages a consumer or a transaction holds.
+    held: OrderedMap<(QueueId, MessageId), PendingAcknowledgement>,
     /// Where [`Removals::retry_held`] continues.
     next_held: (QueueId, MessageId),
     is_limit_logged: bool,
-}
-
-/// The value of an entry in [`Table::MirrorAcknowledgements`].
-#[derive(Debug)]
-struct Stored {
-    action: Action,
-    /// The message's id here; 0 if it has not arrived.
-    message: MessageId,
-    place: Option<PagePlace>,
-    via: Arc<str>,
-}
-
-impl Stored {
-    fn to_text(&self) -> String {
-        let (page, index) = self.place.map_or((0, 0), |it| (it.page.0, it.index));
-        format!(
-            "{} {} {page} {index} {}",
-            self.action as u8, self.message.0, self.via
-        )
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        let mut words = text.splitn(5, ' ');
-        let action = Action::from_number(words.next()?.parse().ok()?)?;
-        let message = MessageId(words.next()?.parse().ok()?);
-        let page = PageId(words.next()?.parse().ok()?);
-        let index = words.next()?.parse().ok()?;
-        Some(Self {
-            action,
-            message,
-            place: (page.0 != 0).then_some(PagePlace { page, index }),
-            via: words.next()?.into(),
-        })
-    }
-
-    fn of(cx: &Context, key: &str) -> Option<Self> {
-        Self::parse(
-            &cx.state
-                .cluster_entries()
-                .of(Table::MirrorAcknowledgements)
-                .get(key)?
-                .value,
-        )
-    }
-}
-
-fn key_of(queue: QueueId, message: MirrorId<'_>) -> String {
-    format!("{} {} {}", queue.0, message.id, message.origin)
-}
-
-fn parse_key(key: &str) -> Option<(QueueId, MirrorId<'_>)> {
-    let mut words = key.splitn(3, ' ');
-    let queue = QueueId(words.next()?.parse().ok()?);
-    let (id, origin) = (words.next()?.parse().ok()?, words.next()?);
-    Some((queue, MirrorId { origin, id }))
 }
 
 fn fate_of(action: Action) -> Fate {
@@ -104,17 +49,18 @@ fn fate_of(action: Action) -> Fate {
 impl Removals {
     /// After recovery: notes the acknowledgements whose messages were held.
     pub fn restore(&mut self, cx: &Context) {
-        for entry in cx
-            .state
-            .cluster_entries()
-            .of(Table::MirrorAcknowledgements)
-            .after(0)
-        {
-            let stored = Stored::parse(&entry.value).filter(|it| it.message.0 != 0);
-            if let Some(((queue, _), stored)) = parse_key(&entry.key).zip(stored) {
-                self.held
-                    .insert((queue, stored.message), Arc::clone(&entry.key));
+        let entries = cx.state.cluster_entries();
+        for row in entries.rows(Table::MirrorAcknowledgements) {
+            if let Row::MirrorAcknowledgement(pending) = row {
+                self.note_held(pending);
             }
+        }
+    }
+
+    fn note_held(&mut self, pending: &PendingAcknowledgement) {
+        if pending.message.0 != 0 {
+            let key = (pending.queue, pending.message);
+            self.held.insert(key, pending.clone());
         }
     }
 
@@ -168,47 +114,32 @@ impl Removals {
                 turn,
             );
         } else {
-            let via = event.via.into();
-            self.store(
-                cx,
-                (queue, wanted),
-                &Stored {
-                    action,
-                    message,
-                    place,
-                    via,
-                },
-                turn,
-            );
+            let pending = PendingAcknowledgement {
+                queue,
+                identity: (wanted.origin.into(), wanted.id),
+                action,
+                message,
+                place,
+                via: event.via.into(),
+            };
+            self.keep(cx, pending, turn);
         }
         router.cx.wait_for_everything(from, turn);
         true
     }
 
-    fn store(
-        &mut self,
-        cx: &mut Context,
-        (queue, wanted): (QueueId, MirrorId<'_>),
-        stored: &Stored,
-        turn: &mut Turn<'_>,
-    ) {
-        let (key, mut unit) = (Arc::<str>::from(key_of(queue, wanted)), Unit::new());
+    fn keep(&mut self, cx: &mut Context, pending: PendingAcknowledgement, turn: &mut Turn<'_>) {
+        let mut unit = Unit::new();
         let all = cx.state.cluster_entries().of(Table::MirrorAcknowledgements);
         if let Some(oldest) = all.after(0).next().filter(|_| all.len() >= STORED_MAX) {
             unit.push(Record::SettingRemoved(oldest.id));
             if !std::mem::replace(&mut self.is_limit_logged, true) {
-                log(&stored.via, MirrorNotice::TooManyEarly(STORED_MAX), turn);
+                log(&pending.via, MirrorNotice::TooManyEarly(STORED_MAX), turn);
             }
         }
-        if stored.message.0 != 0 {
-            self.held.insert((queue, stored.message), Arc::clone(&key));
-        }
-        unit.push(cx.for_mirrors().entry_record(
-            Table::MirrorAcknowledgements,
-            key,
-            &stored.to_text(),
-            turn,
-        ));
+        self.note_held(&pending);
+        let row = Row::MirrorAcknowledgement(pending);
+        unit.push(cx.row_record(row, turn.now.wall, turn));
         cx.commit(None, &unit, true, turn);
     }
 
@@ -257,21 +188,22 @@ impl Removals {
             .unwrap_or_default();
         for (queue, message) in next {
             let cx = &mut *router.cx;
-            let Some(key) = (!is_held(cx, queue, message))
+            let Some(pending) = (!is_held(cx, queue, message))
                 .then(|| self.held.remove(&(queue, message)))
                 .flatten()
             else {
                 continue;
             };
-            let Some(((_, wanted), stored)) = parse_key(&key).zip(Stored::of(cx, &key)) else {
+            let key = RowKey::MirrorAcknowledgement(queue, pending.identity());
+            let Some(removal) = cx.state.cluster_entries().removal(key) else {
                 continue;
             };
-            let unit = Unit::from_iter(cx.entry_removal(Table::MirrorAcknowledgements, &key));
-            cx.mirrors.via = Some(stored.via);
+            let unit = Unit::from_iter([removal]);
+            cx.mirrors.via = Some(Arc::clone(&pending.via));
             Self::remove(
                 router,
-                (queue, message, stored.place),
-                (wanted, stored.action),
+                (queue, message, pending.place),
+                (pending.identity(), pending.action),
                 unit,
                 turn,
             );
@@ -299,9 +231,12 @@ pub(super) fn take_early(
         return early;
     }
     for queue in chosen.logged.iter().chain(&chosen.volatile) {
-        let key = key_of(*queue, message);
-        if let Some(stored) = Stored::of(cx, &key).filter(|it| it.message.0 == 0) {
-            unit.extend(cx.entry_removal(Table::MirrorAcknowledgements, &key));
+        let key = RowKey::MirrorAcknowledgement(*queue, message);
+        if let Some(entry) = cx.state.cluster_entries().entry(key)
+            && let Row::MirrorAcknowledgement(stored) = &*entry.row
+            && stored.message.0 == 0
+        {
+            unit.push(Record::SettingRemoved(entry.id));
             early.extend(
                 (stored.action != Action::Expire).then(|| (*queue, fate_of(stored.action))),
             );

@@ -11,7 +11,7 @@ use hind_model::site::mirror::queue_name;
 use hind_model::time::Instant;
 
 use super::backlog::Backlog;
-use super::{TARGET, log};
+use super::log;
 use crate::context::Context;
 use crate::context::mirrors::{MirrorWriter, Source};
 use crate::context::site_watch::Subject;
@@ -19,11 +19,9 @@ use crate::notice::site::MirrorNotice;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::storage::Position;
-use crate::storage::record::{Record, Table};
+use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::turn::Turn;
 
-/// The start of the keys in [`Table::Mirrors`] that are followed by the name of a connection.
-const KEY: &str = "to ";
 /// Where a backlog begins.
 const START: (AddressId, MessageId) = (AddressId(0), MessageId(0));
 
@@ -50,16 +48,19 @@ impl Jobs {
         router.cx.reserve_ids_ahead(turn);
         let (state, queue) = (&router.cx.state, queue_name(name));
         let is_lost = settings.durable && state.queues.named(&queue).is_none();
-        let stored = state
-            .cluster_entries()
-            .of(Table::Mirrors)
-            .get(&format!("{KEY}{name}"));
-        let stored = stored.filter(|_| !is_lost);
+        let entries = state.cluster_entries();
+        let stored = match entries.row(RowKey::Mirror(name)) {
+            Some(Row::Mirror { progress, .. }) if !is_lost => Some(progress.clone()),
+            _ => None,
+        };
         let is_resumed = settings.durable
-            && stored.is_some_and(|it| *it.value == completion(settings))
-            && (state.cluster_entries().of(Table::Mirrors).get(TARGET)).is_some();
-        let stored = stored.map(|it| parse_progress(&it.value));
-        let backlog = stored.unwrap_or(Some(START));
+            && stored == Some(completion(settings))
+            && entries.row(RowKey::MirrorTarget).is_some();
+        let backlog = match stored {
+            None => Some(START),
+            Some(MirrorProgress::Backlog(address, message)) => Some((address, message)),
+            Some(MirrorProgress::WithQueues(_) | MirrorProgress::WithoutQueues) => None,
+        };
         // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
         let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
         if let Some(outdated) = outdated.map(|it| it.id()) {
@@ -140,20 +141,11 @@ impl Jobs {
 }
 
 /// The progress of a mirror that has sent its backlog: which queues it has announced.
-fn completion(settings: &Mirror) -> String {
-    match (settings.queue_creation, &*settings.address_filter) {
-        (true, "") => String::new(),
-        (true, filter) => format!("for {filter}"),
-        (false, _) => "without queues".to_owned(),
+fn completion(settings: &Mirror) -> MirrorProgress {
+    match settings.queue_creation {
+        true => MirrorProgress::WithQueues((*settings.address_filter).into()),
+        false => MirrorProgress::WithoutQueues,
     }
-}
-
-fn parse_progress(value: &str) -> Option<(AddressId, MessageId)> {
-    let (address, message) = value.split_once(' ')?;
-    Some((
-        AddressId(address.parse().ok()?),
-        MessageId(message.parse().ok()?),
-    ))
 }
 
 /// When the client that has waited longest stops waiting for some mirror.
@@ -173,11 +165,15 @@ impl MirrorWriter<'_> {
         let cx = &mut *self.cx;
         let mut unit = Vec::new();
         for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
-            if let Some(name) = entry.key.strip_prefix(KEY).filter(|it| !wanted(it)) {
+            if let Row::Mirror {
+                connection: name, ..
+            } = &*entry.row
+                && !wanted(name)
+            {
                 unit.push(Record::SettingRemoved(entry.id));
                 let queue = cx.state.queues.named(&queue_name(name));
                 let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
-                log(&name.into(), MirrorNotice::Removed { events }, turn);
+                log(name, MirrorNotice::Removed { events }, turn);
             }
         }
         cx.commit(None, &unit, true, turn);
@@ -187,13 +183,14 @@ impl MirrorWriter<'_> {
     pub(super) fn progress_record(&mut self, index: usize, turn: &mut Turn<'_>) -> Record {
         let cx = &mut *self.cx;
         let source = &cx.mirrors.sources[index];
-        let key = format!("{KEY}{}", source.name).into();
-        let value = match source.backlog {
-            Some((address, message)) => format!("{} {}", address.0, message.0),
-            None => completion(&source.settings),
+        let row = Row::Mirror {
+            connection: Arc::clone(&source.name),
+            progress: match source.backlog {
+                Some((address, message)) => MirrorProgress::Backlog(address, message),
+                None => completion(&source.settings),
+            },
         };
-        cx.for_mirrors()
-            .entry_record(Table::Mirrors, key, &value, turn)
+        cx.row_record(row, turn.now.wall, turn)
     }
 
     /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.

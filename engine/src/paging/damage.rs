@@ -43,7 +43,12 @@ pub(super) fn report_lost(
         return;
     }
     // A message that was read before the damage is intact in memory.
-    let entries = cx.state.queues.get(id).into_iter().flat_map(|it| it.entries());
+    let entries = cx
+        .state
+        .queues
+        .get(id)
+        .into_iter()
+        .flat_map(|it| it.entries());
     let places = entries.filter_map(|(_, entry)| entry.paged.filter(|it| it.page == page_id));
     let in_memory = OrderedSet::from_iter(places.map(|it| it.index));
     let Some(page) = cx.state.pages.get_mut(page_id) else {

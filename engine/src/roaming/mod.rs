@@ -33,13 +33,13 @@ use crate::cluster::Cluster;
 use crate::cluster::precedence::STAGING;
 use crate::mqtt_session::takeover::WaitingConnect;
 use crate::routing::Router;
-use crate::storage::record::Table;
+use crate::storage::record::{Row, Table};
 use crate::turn::{Turn, Unit};
 use client::Client;
 use control::Control;
 use exchange::Exchange;
 use source::Source;
-use stored::{Move, Stage};
+use stored::Stage;
 use target::Target;
 
 pub(crate) use control::{Envelope, unwrap_message};
@@ -78,13 +78,15 @@ impl Roaming {
     /// Continues the moves that the journal lists as unfinished.
     pub fn restore(&mut self, router: &mut Router<'_>, turn: &mut Turn<'_>) {
         *self = Self::default();
-        let entries = router
-            .cx
-            .state
-            .cluster_entries()
-            .of(Table::SessionMoves)
-            .after(0);
-        let mut moves = Vec::from_iter(entries.filter_map(Move::read));
+        let rows = router.cx.state.cluster_entries().rows(Table::SessionMoves);
+        let mut moves = Vec::from_iter(rows.filter_map(|row| match row.clone() {
+            Row::SessionMove {
+                client_id,
+                state,
+                retired,
+            } => Some((client_id, state, retired)),
+            _ => None,
+        }));
         moves.sort_by_key(|(_, it, _)| it.time);
         for (client_id, stored, queues) in moves {
             let mut exchange = Exchange::new(router, &client_id, turn);

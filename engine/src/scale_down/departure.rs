@@ -14,7 +14,7 @@ use hind_model::time::Instant;
 use super::drain::Drain;
 use super::link::{Dialer, LinkState, Target, TargetLink};
 use super::steps::{self, IdPosition};
-use super::stored::{self, StoredTarget};
+use super::stored;
 use super::{Parts, ScaleDownEnd, clients};
 use crate::bridge::Endpoint;
 use crate::cluster::Cluster;
@@ -26,6 +26,7 @@ use crate::roaming::SessionHandOver;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::state::State;
+use crate::storage::record::StoredTarget;
 use crate::transaction::scaled_down::forget_handed_over;
 use crate::turn::Turn;
 
@@ -401,10 +402,10 @@ impl Departure {
             node_id: Arc::clone(&target),
             address: Arc::clone(&address),
         };
-        stored::store(
+        stored::put(
             cx,
             Arc::clone(&cx.node_id),
-            &stored,
+            stored,
             self.link.connection,
             turn,
         );

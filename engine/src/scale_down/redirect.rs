@@ -15,7 +15,7 @@ use hind_model::time::Instant;
 
 use super::drain::Drain;
 use super::link::{LinkState, TargetLink};
-use super::stored::{self, StoredTarget};
+use super::stored;
 use super::{Parts, steps};
 use crate::bridge::Departed;
 use crate::cluster::Cluster;
@@ -24,6 +24,7 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::notice::scale_down::ScaleDownEvent;
 use crate::routing::Router;
+use crate::storage::record::StoredTarget;
 use crate::turn::Turn;
 
 /// Artemis names its target before it has created its queues there, and gives up if one appears while it does.
@@ -69,7 +70,7 @@ impl Redirect {
             address: Arc::default(),
         };
         // A new connection waits until everything is durable.
-        stored::store(cx, Arc::clone(&departed.node), &target, None, turn);
+        stored::put(cx, Arc::clone(&departed.node), target, None, turn);
         let is_hind = member(cluster, &departed).is_some_and(|(_, it)| it.is_hind);
         Self::begin(departed, is_hind, turn.now.monotonic)
     }

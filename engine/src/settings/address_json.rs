@@ -11,7 +11,7 @@ use hind_model::address::settings::{
 };
 use hind_model::json::Json;
 
-use super::additions_json::Additions;
+use crate::additions::Additions;
 use crate::failure::Failure;
 
 /// The one duration that is written in seconds.

@@ -9,7 +9,7 @@ use hind_model::id::SettingId;
 use hind_model::ordered::OrderedMap;
 
 use crate::storage::Liveness;
-use crate::storage::record::{ClusterEntry, Key, Table};
+use crate::storage::record::{ClusterEntry, Key, Record, Row, RowKey, Table};
 
 /// The memory of an entry beside its texts, in bytes.
 const OVERHEAD: usize = 256;
@@ -17,6 +17,12 @@ const OVERHEAD: usize = 256;
 /// About how much memory an entry with these texts takes, in bytes.
 pub(crate) fn weight(key: &str, value: &str) -> usize {
     OVERHEAD + key.len() + value.len()
+}
+
+/// The [`weight`] of an entry.
+pub(crate) fn weight_of(entry: &ClusterEntry) -> usize {
+    let (key, value) = entry.texts();
+    weight(&key, &value)
 }
 
 /// The entries of every [`Table`].
@@ -29,6 +35,27 @@ impl ClusterEntries {
         &self.0[table as usize]
     }
 
+    /// The rows of one table, oldest first.
+    pub fn rows(&self, table: Table) -> impl Iterator<Item = &Row> {
+        self.of(table).after(0).map(|it| &*it.row)
+    }
+
+    /// The entry with this key.
+    pub fn entry(&self, key: RowKey<'_>) -> Option<&ClusterEntry> {
+        let entries = self.of(key.table());
+        entries.by_id.get(entries.by_key.get(&*key.text())?)
+    }
+
+    /// The row with this key.
+    pub fn row(&self, key: RowKey<'_>) -> Option<&Row> {
+        Some(&self.entry(key)?.row)
+    }
+
+    /// The record that removes the entry with this key, if there is one.
+    pub fn removal(&self, key: RowKey<'_>) -> Option<Record> {
+        Some(Record::SettingRemoved(self.entry(key)?.id))
+    }
+
     /// The entries of all tables.
     pub fn iter(&self) -> impl Iterator<Item = &ClusterEntry> {
         self.0.iter().flat_map(|entries| entries.by_id.values())
@@ -36,8 +63,9 @@ impl ClusterEntries {
 
     /// Adds an entry, unless its key has a newer one.
     pub(super) fn put(&mut self, entry: ClusterEntry, live: &mut Liveness) {
-        let entries = &mut self.0[entry.table as usize];
-        if let Some(&before) = entries.by_key.get(&entry.key) {
+        let entries = &mut self.0[entry.table() as usize];
+        let key = Arc::<str>::from(entry.row.key().text());
+        if let Some(&before) = entries.by_key.get(&key) {
             if before != entry.id {
                 live.dead(Key::Setting(before.min(entry.id)));
             }
@@ -46,8 +74,8 @@ impl ClusterEntries {
             }
             entries.remove(before);
         }
-        entries.bytes += weight(&entry.key, &entry.value);
-        entries.by_key.insert(entry.key.clone(), entry.id);
+        entries.bytes += weight_of(&entry);
+        entries.by_key.insert(key, entry.id);
         entries.by_id.insert(entry.id, entry);
     }
 
@@ -71,10 +99,6 @@ pub(crate) struct Entries {
 }
 
 impl Entries {
-    pub fn get(&self, key: &str) -> Option<&ClusterEntry> {
-        self.by_id.get(self.by_key.get(key)?)
-    }
-
     /// The entries with an id above `id`, oldest first.
     pub fn after(&self, id: u64) -> impl Iterator<Item = &ClusterEntry> {
         let later = (Bound::Excluded(SettingId(id)), Bound::Unbounded);
@@ -93,8 +117,8 @@ impl Entries {
 
     fn remove(&mut self, id: SettingId) {
         if let Some(entry) = self.by_id.remove(&id) {
-            self.by_key.remove(&entry.key);
-            self.bytes -= weight(&entry.key, &entry.value);
+            self.by_key.remove(&*entry.row.key().text());
+            self.bytes -= weight_of(&entry);
         }
     }
 }

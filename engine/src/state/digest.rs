@@ -91,7 +91,8 @@ impl State {
             binding.hash(&mut digest.0);
         }
         for entry in self.cluster_entries.iter() {
-            (entry.id, &entry.key, entry.time, &entry.value).hash(&mut digest.0);
+            let (key, value) = entry.texts();
+            (entry.id, key, entry.time, value).hash(&mut digest.0);
         }
         for message in self.retained.iter() {
             digest.add(format_args!("{message:?}"));

@@ -12,13 +12,15 @@ use hind_model::site::mirror::is_mirror_queue;
 
 use super::State;
 use super::cluster_entries::ClusterEntries;
+use crate::additions::Additions;
 use crate::address::histories::HistoryLink;
-use crate::settings::additions_json::Additions;
 use crate::settings::reload::Reloadable;
 use crate::settings::store_and_forward::is_store_and_forward;
 use crate::settings::{ClusteredSettings, Settings, address_json, security_json};
 use crate::storage::Liveness;
-use crate::storage::record::{ClusterEntry, Key, SettingKind, SettingRecord, Table, level_2};
+use crate::storage::record::{
+    ClusterEntry, Key, Row, RowKey, SettingKind, SettingRecord, Table, level_2,
+};
 
 /// One merged value for all addresses that have the same matches.
 #[derive(Debug, Default)]
@@ -71,7 +73,7 @@ impl State {
             self.put_override(record.kind, &record.name, None);
         }
         let entry = self.cluster_entries.get(id);
-        let stamps = entry.filter(|it| it.table == Table::Stamps).cloned();
+        let stamps = entry.filter(|it| it.table() == Table::Stamps).cloned();
         self.cluster_entries.remove(id);
         if let Some(stamps) = stamps {
             self.apply_stamps(&stamps);
@@ -82,11 +84,11 @@ impl State {
     /// Applies the address settings again whose stamps or history settings an entry has added or removed. Compaction may
     /// move the two records past each other.
     pub(super) fn apply_stamps(&mut self, entry: &ClusterEntry) {
-        if entry.table == Table::Stamps
-            && let Some(setting) = self.made.named(SettingKind::Address, &entry.key)
+        if let Row::Stamps { pattern, .. } = &*entry.row
+            && let Some(setting) = self.made.named(SettingKind::Address, pattern)
         {
             let text = Arc::clone(&setting.text);
-            self.put_override(SettingKind::Address, &entry.key, Some(&text));
+            self.put_override(SettingKind::Address, pattern, Some(&text));
         }
     }
 
@@ -185,11 +187,10 @@ fn override_setting(
         SettingKind::Address => {
             let runtime = text.and_then(|text| address_json::parse(text).ok());
             let additions = match runtime {
-                Some(_) => {
-                    let entry = entries.of(Table::Stamps).get(pattern);
-                    let stored = entry.and_then(|it| Additions::from_stored(&it.value));
-                    stored.unwrap_or_default()
-                }
+                Some(_) => match entries.row(RowKey::Stamps(pattern)) {
+                    Some(Row::Stamps { additions, .. }) => *additions,
+                    _ => Additions::default(),
+                },
                 None => Additions::of_match(&configured.address_settings, pattern),
             };
             additions.put(&mut settings.address_settings, pattern);

@@ -19,12 +19,14 @@ impl Imported {
         })
     }
 
-    fn entry(&self, table: Table, key: &str) -> (u64, &str) {
+    fn entry(&self, table: Table, key: &str) -> (u64, String) {
         let found = self.records.iter().find_map(|it| match it {
-            Record::ClusterEntry(it) if it.table == table && *it.key == *key => Some(it),
+            Record::ClusterEntry(it) if it.table() == table && it.texts().0 == key => Some(it),
             _ => None,
         });
-        found.map(|it| (it.time, &*it.value)).expect("an entry")
+        found
+            .map(|it| (it.time, it.texts().1.into()))
+            .expect("an entry")
     }
 
     #[track_caller]
@@ -181,6 +183,9 @@ fn a_grouping_decision_is_imported_and_a_routers_cache_is_named() {
     let result = settings.finish(&Options::default(), &mut 9, &mut imported, &mut summary);
     result.expect("a sink in memory");
     imported.summary = summary;
-    assert_eq!(imported.entry(Table::Groups, "g.orders"), (0, "orders1234"));
+    assert_eq!(
+        imported.entry(Table::Groups, "g.orders"),
+        (0, "orders1234".into())
+    );
     assert_eq!(imported.warnings("$.BC.router").len(), 1);
 }

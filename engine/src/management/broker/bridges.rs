@@ -2,6 +2,8 @@
 //! The broker's operations that create and destroy Core bridges. A created bridge survives a restart. A destroyed bridge of
 //! `broker.xml` returns with the next reload or restart.
 
+use std::sync::Arc;
+
 use hind_model::json::Json;
 use hind_model::settings::BridgeDeployment;
 
@@ -12,11 +14,11 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
-use crate::management::runtime_settings::{remove_entry, store_entry};
+use crate::management::runtime_settings::{remove_row, store_row};
 use crate::notice::Notice;
 use crate::notice::bridge::BridgeEvent;
 use crate::settings::bridge_json::{self, References};
-use crate::storage::record::Table;
+use crate::storage::record::{Row, RowKey, Table};
 use crate::turn::Turn;
 
 /// Management creates no bridge beyond this many connections of Core bridges.
@@ -57,7 +59,7 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
         let name = with.name(0)?;
         call.bridges.undeploy(&mut call.router, &name, call.turn);
         let cx = &mut *call.router.cx;
-        remove_entry(cx, call.from, (Table::Bridges, &name), call.turn);
+        remove_row(cx, call.from, RowKey::Bridge(&name), call.turn);
         Ok(Json::Null)
     }),
 ];
@@ -66,12 +68,15 @@ pub(super) const OPERATIONS: &[Handler<()>] = &[
 /// since been removed is logged and left out.
 pub(crate) fn deployments(cx: &Context, turn: &mut Turn<'_>) -> Vec<BridgeDeployment> {
     let mut all = cx.settings.cluster.bridges.clone();
-    for entry in cx.state.cluster_entries().of(Table::Bridges).after(0) {
-        let name = &*entry.key;
+    for row in cx.state.cluster_entries().rows(Table::Bridges) {
+        let Row::Bridge { name, json } = row else {
+            continue;
+        };
+        let name = &**name;
         if all.iter().any(|it| *it.name == *name) {
             continue;
         }
-        match Json::parse(&entry.value).and_then(|json| parse(cx, &json)) {
+        match Json::parse(json).and_then(|json| parse(cx, &json)) {
             Ok(deployment) => all.push(deployment),
             Err(why) => turn
                 .notices
@@ -150,8 +155,13 @@ impl Call<'_, '_> {
                 format!("Cannot create the bridge {name}: there are {BRIDGES_MAX} already")
             }
             None => {
-                let cx = &mut *self.router.cx;
-                store_entry(cx, self.from, (Table::Bridges, name), &text, self.turn)?;
+                let (name, json) = (Arc::clone(name), text.into());
+                store_row(
+                    self.router.cx,
+                    self.from,
+                    Row::Bridge { name, json },
+                    self.turn,
+                )?;
                 self.bridges.deploy(&mut self.router, new, self.turn);
                 return Ok(Json::Null);
             }

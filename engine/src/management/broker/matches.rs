@@ -6,9 +6,9 @@ use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permissions;
 use hind_model::settings::matches::Matches;
 
+use crate::additions::{Additions, Naming};
 use crate::context::Context;
 use crate::management::handler::{Handler, operation};
-use crate::settings::additions_json::{Additions, Naming};
 use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
 

@@ -4,11 +4,11 @@
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 use hind_model::json::Json;
 
+use crate::additions::{Additions, Naming};
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting, store_with_additions};
-use crate::settings::additions_json::{Additions, Naming};
 use crate::settings::{ClusteredSettings, address_json, security_json};
 use crate::storage::record::SettingKind;
 

@@ -15,7 +15,7 @@ use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 
 use super::{
     ClusterEntry, CommitPart, CommitPartRecord, MessageRecord, PreparedRecord, Record,
-    RemoteBindingRecord, SettingKind, SettingRecord, Table,
+    RemoteBindingRecord, Row, SettingKind, SettingRecord, Table,
 };
 use crate::storage::layout::Reader;
 
@@ -40,24 +40,30 @@ const ANYCAST: &str = "_HIND_Anycast";
 const LIFETIME: &str = "_HIND_Lifetime";
 const MEMBER: &str = "member";
 
-/// The record that a decoded one stands for; any other record is returned as it is.
+/// The record that a decoded one stands for; any other record is returned as it is. `None` for a malformed cluster entry.
 #[inline]
-pub(super) fn read(record: Record) -> Record {
+pub(super) fn read(record: Record) -> Option<Record> {
     let meant = match &record {
         Record::Message(it) if it.routes.is_empty() && it.message.address.is_empty() => {
             Some(read_binding(&it.message))
         }
-        Record::Setting(it) => read_entry(it).map(Record::ClusterEntry),
+        Record::Setting(it) => match split_entry(it) {
+            Some((table, key, time, value)) => {
+                let row = Row::parse(table, key, &value)?;
+                Some(Record::ClusterEntry(ClusterEntry::new(it.id, time, row)))
+            }
+            None => None,
+        },
         Record::Prepared(it) => read_part(it),
         _ => None,
     };
-    meant.unwrap_or(record)
+    Some(meant.unwrap_or(record))
 }
 
 /// How level 2 stores a record of level 3; `None` if it cannot.
 pub(crate) fn form_of(record: &Record) -> Option<Record> {
     Some(match record {
-        Record::ClusterEntry(entry) if Table::OF_LEVEL_2.contains(&entry.table) => {
+        Record::ClusterEntry(entry) if Table::OF_LEVEL_2.contains(&entry.table()) => {
             Record::Setting(setting_of(entry))
         }
         Record::RemoteBinding(binding) => message_of(binding.id, properties_of(binding)),
@@ -81,20 +87,21 @@ const fn prefix(table: Table) -> &'static str {
 
 /// A cluster entry as a setting.
 pub(crate) fn setting_of(entry: &ClusterEntry) -> SettingRecord {
-    let text = match entry.table {
-        Table::Connectors | Table::Bridges => Json::from(&*entry.value).to_string(),
-        _ => format!("@{} {}", entry.time, entry.value),
+    let (key, value) = entry.texts();
+    let text = match entry.table() {
+        Table::Connectors | Table::Bridges => Json::from(&*value).to_string(),
+        _ => format!("@{} {value}", entry.time),
     };
     SettingRecord {
         id: entry.id,
         kind: SettingKind::Security,
-        name: [prefix(entry.table), &entry.key].concat().into(),
+        name: [prefix(entry.table()), &key].concat().into(),
         text: text.into(),
     }
 }
 
-/// `None` for a setting that an operator has made, whose text is a JSON object.
-fn read_entry(setting: &SettingRecord) -> Option<ClusterEntry> {
+/// The table, key, time and value of an entry. `None` for a setting that an operator has made, whose text is a JSON object.
+fn split_entry(setting: &SettingRecord) -> Option<(Table, &str, u64, String)> {
     let mut tables = Table::OF_LEVEL_2.into_iter();
     let (table, key) = tables.find_map(|it| Some((it, setting.name.strip_prefix(prefix(it))?)))?;
     let (time, value) = match table {
@@ -106,13 +113,7 @@ fn read_entry(setting: &SettingRecord) -> Option<ClusterEntry> {
             (time.parse().ok()?, value.into())
         }
     };
-    Some(ClusterEntry {
-        id: setting.id,
-        table,
-        key: key.into(),
-        time,
-        value,
-    })
+    Some((table, key, time, value))
 }
 
 fn message_of(id: QueueId, properties: Properties) -> Record {

@@ -29,6 +29,7 @@ mod packet;
 mod page;
 mod prepared;
 mod remote_binding;
+mod row;
 mod setting;
 #[cfg(test)]
 mod tests;
@@ -53,6 +54,9 @@ pub use note::Note;
 pub use page::{Mark, PagePlace, PageRecord, PagedRecord, Share};
 pub use prepared::{Heuristic, PreparedRecord, PreparedSendRecord};
 pub use remote_binding::RemoteBindingRecord;
+pub(crate) use row::{
+    MirrorProgress, Move, MoveStage, PendingAcknowledgement, Row, RowKey, Span, StoredTarget,
+};
 pub use setting::{SettingKind, SettingRecord};
 
 /// A journal record. The durable state is the result of applying all records in order; applying one twice changes nothing.
@@ -376,7 +380,7 @@ impl Record {
     /// Reads a payload of any level as a record of the highest; `None` if it is malformed or of no known kind. Never keeps a
     /// slice of `payload`.
     pub(crate) fn decode(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {
-        Self::decode_as_written(kind, payload, near).map(level_2::read)
+        Self::decode_as_written(kind, payload, near).and_then(level_2::read)
     }
 
     fn decode_as_written(kind: u8, payload: &[u8], near: &mut Neighbours) -> Option<Self> {

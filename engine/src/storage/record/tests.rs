@@ -377,16 +377,15 @@ fn all() -> Vec<Record> {
 
 /// The records that have another form at level 2.
 pub(super) fn of_level_3() -> Vec<Record> {
-    let entry = |table| ClusterEntry {
-        id: SettingId(22),
-        table,
-        key: "g 1.q".into(),
-        time: if table as u8 <= Table::ScaleDowns as u8 {
-            23
-        } else {
-            0
-        },
-        value: r#"a "b" c"#.into(),
+    let entry = |table| {
+        let (time, value) = match table {
+            Table::Deletions => (23, "elsewhere"),
+            Table::Connectors => (0, r#"tcp://h?a="b" c"#),
+            Table::Bridges => (0, r#"{"a": "b c"}"#),
+            _ => (23, r#"a "b" c"#),
+        };
+        let row = Row::parse(table, "g 1.q", value).expect(value);
+        ClusterEntry::new(SettingId(22), time, row)
     };
     let binding = |(routing, is_durable, filter): (_, _, &str)| RemoteBindingRecord {
         id: QueueId(24),
@@ -473,16 +472,15 @@ fn a_payload_cut_anywhere_or_lengthened_is_refused() {
 /// Golden bytes of level 3, which later releases must read.
 #[test]
 fn a_cached_target_of_a_connection_router_keeps_its_bytes() {
-    let record = Record::ClusterEntry(ClusterEntry {
-        id: SettingId(22),
-        table: Table::RouterTargets,
-        key: "r\0k".into(),
-        time: 0,
-        value: "n".into(),
-    });
+    let [router, key, node] = ["r", "k", "n"].map(Into::into);
+    let row = Row::RouterTarget { router, key, node };
+    let record = Record::ClusterEntry(ClusterEntry::new(SettingId(22), 0, row));
     let golden = b"\x16\0\0\0\0\0\0\0\x09\0\0\0\0\0\0\0\0\x03\0\0\0r\0k\x01\0\0\0n";
     assert_eq!(&encode(&record)[..], golden);
     assert_eq!(decode(37, golden), Some(record));
+    let mut without_router = *golden;
+    without_router[22] = b' ';
+    assert_eq!(decode(37, &without_router), None);
 }
 
 #[test]

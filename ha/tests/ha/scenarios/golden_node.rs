@@ -49,11 +49,13 @@ fn records(level: u32, node: &str) -> Vec<Record> {
 fn every_table_of_cluster_entries_is_read() {
     for level in levels() {
         let records = [records(level, "node"), records(level, "departed")].concat();
+        let texts = Vec::from_iter(records.iter().filter_map(|record| match record {
+            Record::ClusterEntry(it) => Some((it.table(), it.texts())),
+            _ => None,
+        }));
         let entries = |table| {
-            Vec::from_iter(records.iter().filter_map(|record| match record {
-                Record::ClusterEntry(it) if it.table == table => Some((&*it.key, &*it.value)),
-                _ => None,
-            }))
+            let of_table = texts.iter().filter(|it| it.0 == table);
+            Vec::from_iter(of_table.map(|(_, (key, value))| (&**key, &**value)))
         };
         assert!(
             matches!(entries(Table::Groups)[..], [("g.grouped", queue)] if queue.starts_with("grouped"))

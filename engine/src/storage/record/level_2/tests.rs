@@ -13,7 +13,7 @@ fn every_form_is_of_an_older_kind_and_reads_back_as_its_record() {
     for record in of_level_3() {
         let form = form_of(&record).expect("level 2 stores it");
         assert_eq!(kind::level(form.kind()), Level::FIRST);
-        assert_eq!(read(form), record);
+        assert_eq!(read(form), Some(record));
     }
 }
 
@@ -27,13 +27,8 @@ fn entries_are_security_settings_that_grant_nothing() {
         (Connectors, "tcp://h", "\0connector\0k", r#""tcp://h""#),
         (Bridges, r#"{"a":1}"#, "\0bridge\0k", r#""{\"a\":1}""#),
     ] {
-        let stored = setting_of(&ClusterEntry {
-            id: SettingId(5),
-            table,
-            key: "k".into(),
-            time: 17,
-            value: value.into(),
-        });
+        let row = Row::parse(table, "k", value).expect(value);
+        let stored = setting_of(&ClusterEntry::new(SettingId(5), 17, row));
         assert_eq!(
             (stored.kind, &*stored.name, &*stored.text),
             (SettingKind::Security, name, text)
@@ -51,8 +46,19 @@ fn a_security_setting_with_a_reserved_name_stays_a_setting() {
             name: [prefix(table), "k"].concat().into(),
             text: r#"{"send":"admin"}"#.into(),
         });
-        assert_eq!(read(setting.clone()), setting);
+        assert_eq!(read(setting.clone()), Some(setting));
     }
+}
+
+#[test]
+fn a_malformed_entry_is_refused() {
+    let setting = Record::Setting(SettingRecord {
+        id: SettingId(5),
+        kind: SettingKind::Security,
+        name: [prefix(Table::ScaleDowns), "k"].concat().into(),
+        text: "@17 target".into(),
+    });
+    assert_eq!(read(setting), None);
 }
 
 fn last_part() -> PreparedRecord {
@@ -82,7 +88,7 @@ fn a_clients_branch_with_the_format_of_a_part_stays_a_branch() {
     let mut branch = last_part();
     branch.xid.global.truncate(Xid::PART_MAX);
     let branch = Record::Prepared(branch);
-    assert_eq!(read(branch.clone()), branch);
+    assert_eq!(read(branch.clone()), Some(branch));
 }
 
 #[test]
@@ -92,5 +98,5 @@ fn a_part_that_an_operator_has_ended_at_level_1_is_over() {
         ..last_part()
     };
     let over = Record::PreparedEnded(PreparedId(7));
-    assert_eq!(read(Record::Prepared(ended)), over);
+    assert_eq!(read(Record::Prepared(ended)), Some(over));
 }

@@ -93,7 +93,7 @@ impl Additions {
     }
 
     /// Whether a member of the JSON of `addAddressSettings` is one of these.
-    pub(super) fn has_member(name: &str) -> bool {
+    pub fn has_member(name: &str) -> bool {
         stamp_named(name).is_some() || [ENABLED[0], MAX_AGE[0], MAX_BYTES[0]].contains(&name)
     }
 
