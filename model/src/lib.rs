@@ -6,6 +6,8 @@
 
 pub mod address;
 pub mod advisory;
+#[doc(hidden)]
+pub mod backoff;
 pub mod client_session;
 pub mod command;
 mod compat;

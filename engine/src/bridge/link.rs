@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::backoff::Backoff;
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
-use hind_model::outgoing::{Caveat, Dial, Order, OutgoingId, Request, Retry};
+use hind_model::outgoing::{Caveat, Dial, Order, OutgoingId, Request};
 use hind_model::time::Instant;
 use hind_model::topology::Member;
 
@@ -27,8 +28,7 @@ use crate::turn::Turn;
 
 /// A deadline that has always passed.
 const AT_ONCE: Option<Instant> = Some(Instant::from_nanos(0));
-/// The shortest pause between two attempts, and the wait for an earlier connection's end.
-const PAUSE_MIN: Duration = Duration::from_millis(10);
+
 /// The pause of a cluster bridge grows up to this while its member accepts connections and no bridge, as Hind 0.1.0 does.
 const REJECTED_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The rejected attempts before that pause begins to grow. A backup rejects some while it takes over.
@@ -240,7 +240,7 @@ impl Bridge {
     }
 
     pub(super) fn postpone(&mut self, now: Instant) {
-        self.due = Some(now.after(PAUSE_MIN));
+        self.due = Some(now.after(Backoff::MIN));
     }
 
     /// Ends the connection after the messages in flight are confirmed.
@@ -360,7 +360,11 @@ impl Bridge {
         if matches!(self.target, Target::Configured(_)) && self.log.is_new(&event) {
             self.notice(event, turn);
         }
-        self.due = Some(turn.now.monotonic.after(pause(&self.target.retry(), 0)));
+        self.due = Some(
+            turn.now
+                .monotonic
+                .after(Backoff::from(self.target.retry()).pause(0)),
+        );
     }
 
     /// The first round finds a discovery group empty as a rule, so that one is neither logged nor counted.
@@ -546,7 +550,7 @@ impl Bridge {
         }
         match self.target.retry().reconnect_attempts {
             Some(0) => self.give_up(turn),
-            _ => self.due = Some(now.after(pause(&self.target.retry(), 0))),
+            _ => self.due = Some(now.after(Backoff::from(self.target.retry()).pause(0))),
         }
     }
 
@@ -600,10 +604,10 @@ impl Bridge {
         if attempts.is_some_and(|attempts| self.failures >= attempts) {
             return self.give_up(turn);
         }
-        let mut wait = pause(&retry, self.failures);
+        let mut wait = Backoff::from(retry).pause(self.failures);
         if is_harmless && !self.has_connected {
-            let doublings = self.rejections.saturating_sub(REJECTED_GRACE).min(16);
-            wait = wait.max(wait.saturating_mul(1 << doublings).min(REJECTED_PAUSE_MAX));
+            let rejections = self.rejections.saturating_sub(REJECTED_GRACE);
+            wait = wait.max(Backoff::doubling(wait, REJECTED_PAUSE_MAX).pause(rejections));
         }
         self.due = Some(turn.now.monotonic.after(wait));
     }
@@ -613,11 +617,4 @@ impl Bridge {
         let attempts = self.failures;
         self.notice(BridgeEvent::GivenUp { attempts }, turn);
     }
-}
-
-/// The pause after this many failed rounds.
-fn pause(retry: &Retry, failures: u32) -> Duration {
-    let grow = |pause, _| retry.multiplier.times(pause);
-    let pause = (0..failures.min(256)).fold(retry.interval, grow);
-    pause.min(retry.max_interval).max(PAUSE_MIN)
 }

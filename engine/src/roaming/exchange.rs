@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::settings::Factor;
+use hind_model::backoff::Backoff;
 use hind_model::id::{ClientSessionId, QueueId};
 use hind_model::message::Message;
 use hind_model::time::Instant;
@@ -203,14 +205,22 @@ impl<'a, 't> Exchange<'a, 't> {
 pub(super) struct Retry {
     pub since: Instant,
     next: Instant,
+    attempts: u32,
 }
 
 impl Retry {
+    const BACKOFF: Backoff = Backoff {
+        first: Duration::from_millis(250),
+        multiplier: Factor::from_millionths(1_125_000),
+        max: Duration::from_secs(10),
+    };
+
     /// The first attempt is due at once.
     pub const fn new(now: Instant) -> Self {
         Self {
             since: now,
             next: now,
+            attempts: 0,
         }
     }
 
@@ -218,8 +228,7 @@ impl Retry {
     pub fn is_due(&mut self, exchange: &mut Exchange<'_, '_>) -> bool {
         let (now, is_due) = (exchange.now(), self.next <= exchange.now());
         if is_due {
-            let pause = now.since(self.since) / 8;
-            self.next = now.after(pause.clamp(Duration::from_millis(250), Duration::from_secs(10)));
+            self.next = now.after(Self::BACKOFF.fail(&mut self.attempts));
         }
         exchange.wake_at(self.next);
         is_due

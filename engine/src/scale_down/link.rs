@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::backoff::Backoff;
 use hind_model::event::Event;
 use hind_model::ha::NodeId;
 use hind_model::id::ConnectionId;
@@ -21,7 +22,7 @@ use crate::turn::Turn;
 /// The attempts of bridges have lower numbers.
 const FIRST_ATTEMPT: u64 = 1 << 62;
 /// The pause after all addresses have failed, or the connection was lost.
-const PAUSE: Duration = Duration::from_millis(500);
+const BACKOFF: Backoff = Backoff::constant(Duration::from_millis(500));
 /// The most messages that are sent and not durably acknowledged; well below the default `id-cache-size`.
 const IN_FLIGHT_MAX: u32 = 2_048;
 
@@ -142,7 +143,7 @@ impl TargetLink {
         }
         let Some(endpoint) = self.round.front() else {
             self.last_error = Some("no other broker is known".to_owned());
-            self.retry_at = now.after(PAUSE);
+            self.retry_at = now.after(BACKOFF.pause(0));
             return;
         };
         dialer.attempts += 1;
@@ -223,7 +224,7 @@ impl TargetLink {
             });
         }
         if self.round.is_empty() {
-            self.retry_at = now.after(PAUSE);
+            self.retry_at = now.after(BACKOFF.pause(0));
         }
     }
 

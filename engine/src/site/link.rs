@@ -4,11 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::backoff::Backoff;
 use hind_model::site::{Direction, Link, SiteOrder};
 use hind_model::time::Instant;
 
-/// The shortest pause before a failed link is attached again.
-const RETRY_MIN: Duration = Duration::from_millis(10);
 /// The first and the longest pause between two looks at the queue of a link that pulls batches.
 const POLL: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(256));
 
@@ -136,9 +135,8 @@ impl LinkState {
             && tuning
                 .recovery_attempts
                 .is_some_and(|it| self.failures >= it);
-        let doubled = (tuning.recovery_delay_min).saturating_mul(1 << self.failures.min(16));
-        let pause = doubled.min(tuning.recovery_delay_max).max(RETRY_MIN);
-        self.failures = self.failures.saturating_add(1);
+        let backoff = Backoff::doubling(tuning.recovery_delay_min, tuning.recovery_delay_max);
+        let pause = backoff.fail(&mut self.failures);
         self.error = Some(reason);
         (self.stage, self.due) = match is_over {
             true => (Stage::GivenUp, None),

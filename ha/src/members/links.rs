@@ -76,7 +76,7 @@ enum State {
 struct Outage {
     /// The attempts that have failed since an open link ended; `None`: the link has never been open.
     reconnects: Option<u32>,
-    pause: Option<Duration>,
+    failures: u32,
     log_at: Option<Instant>,
 }
 
@@ -215,7 +215,7 @@ impl Links {
     /// Makes a new connection in place of an attempt, on which this broker announces itself again.
     pub fn renew(&mut self, number: u64, now: Instant, effects: &mut Effects) {
         if let Some((_, link)) = find(&mut self.links, number) {
-            link.hang_up(now.after(self.plans[link.plan].next_pause(None)), effects);
+            link.hang_up(now.after(self.plans[link.plan].backoff.pause(0)), effects);
             self.is_stale = true;
         }
     }
@@ -257,14 +257,13 @@ impl Links {
         let was_open = link.is_open();
         let outage = link.outage.get_or_insert(Outage {
             reconnects: was_open.then_some(0),
-            pause: None,
+            failures: 0,
             log_at: Some(now.after(OUTAGE_GRACE)),
         });
         if let Some(count) = outage.reconnects.as_mut().filter(|_| !was_open) {
             *count = count.saturating_add(1);
         }
-        let pause = plan.next_pause(outage.pause);
-        outage.pause = Some(pause);
+        let pause = plan.backoff.fail(&mut outage.failures);
         link.state = State::Pausing(now.after(pause));
         if outage.log_at.is_some_and(|at| at <= now) && !link.is_refusal_logged {
             let member = members

@@ -2,9 +2,8 @@
 //! Which brokers a cluster connection keeps a link to.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use hind_model::address::settings::Factor;
+use hind_model::backoff::Backoff;
 use hind_model::ha::cluster::{ClusterConnection, Peers};
 use hind_model::ha::connector::Connector;
 use hind_model::ordered::OrderedSet;
@@ -28,17 +27,12 @@ pub(super) struct Plan {
     /// The parameters of this broker's own connector, which apply to an address that is not configured.
     pub parameters: Parameters,
     pub timeouts: Timeouts,
-    retry_interval: Duration,
-    retry_multiplier: Factor,
-    retry_interval_max: Duration,
+    pub backoff: Backoff,
     /// After this many failed attempts a member that was reached is taken to have left.
     pub reconnect_attempts: Option<u32>,
 }
 
 impl Plan {
-    /// Keeps a `retry-interval` of 0 from becoming a busy loop.
-    const PAUSE_MIN: Duration = Duration::from_millis(10);
-
     /// A static connector that equals `witness` leads to no broker, and is left out.
     pub fn new(connection: &ClusterConnection, witness: Option<&Connector>) -> Self {
         let (connectors, group, is_direct_only) = match &connection.peers {
@@ -65,9 +59,11 @@ impl Plan {
                 connection_ttl: Some(connection.connection_ttl),
                 call_timeout: connection.call_timeout,
             },
-            retry_interval: connection.retry_interval,
-            retry_multiplier: connection.retry_interval_multiplier,
-            retry_interval_max: connection.max_retry_interval,
+            backoff: Backoff {
+                first: connection.retry_interval,
+                multiplier: connection.retry_interval_multiplier,
+                max: connection.max_retry_interval,
+            },
             reconnect_attempts: connection.reconnect_attempts,
         }
     }
@@ -82,12 +78,6 @@ impl Plan {
     pub fn parameters_for(&self, address: &str) -> Parameters {
         let configured = self.configured.iter().find(|it| &*it.0 == address);
         Arc::clone(configured.map_or(&self.parameters, |it| &it.1))
-    }
-
-    /// The pause before the next attempt, given the one before the last.
-    pub fn next_pause(&self, last: Option<Duration>) -> Duration {
-        let pause = last.map_or(self.retry_interval, |it| self.retry_multiplier.times(it));
-        pause.min(self.retry_interval_max).max(Self::PAUSE_MIN)
     }
 }
 

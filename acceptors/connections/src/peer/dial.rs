@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_ha::peer::codec::{ANSWER, is_welcome, other_version};
 use hind_logging::catalogue::peers;
+use hind_model::backoff::Backoff;
 use hind_system::entropy;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::watch;
@@ -43,6 +44,8 @@ struct Attempts {
     peers: Arc<Peers>,
     address: String,
     pause: Duration,
+    /// The attempts in a row that were not answered, or whose link ended at once.
+    failures: u32,
     /// Changes when the back-off is to end.
     redials: watch::Receiver<()>,
     is_refusal_logged: bool,
@@ -67,6 +70,7 @@ impl Attempts {
             peers,
             address,
             pause: PAUSE,
+            failures: 0,
             is_refusal_logged: false,
             broker: None,
         }
@@ -116,7 +120,7 @@ impl Attempts {
     async fn back_off(&mut self) {
         let redial = timeout(jittered(self.pause), self.redials.changed()).await;
         if redial.is_ok() {
-            self.pause = PAUSE;
+            self.reset();
             sleep(jittered(PAUSE)).await;
         }
     }
@@ -132,13 +136,12 @@ impl Attempts {
                 let began = Instant::now();
                 let broker = Arc::clone(peers).serve(socket, BytesMut::new()).await;
                 self.broker = broker.or(self.broker.take());
-                self.pause = if began.elapsed() > STABLE_AFTER {
-                    PAUSE
-                } else {
-                    PAUSE_MAX.min(self.pause * 2)
-                };
+                match began.elapsed() > STABLE_AFTER {
+                    true => self.reset(),
+                    false => self.fail(PAUSE_MAX),
+                }
             }
-            Ok(Some(Answer::Missing)) => self.pause = UNANSWERED_PAUSE_MAX.min(self.pause * 2),
+            Ok(Some(Answer::Missing)) => self.fail(UNANSWERED_PAUSE_MAX),
             Ok(Some(Answer::WrongCredentials)) => {
                 self.pause = PAUSE_MAX;
                 if !std::mem::replace(&mut self.is_refusal_logged, true) {
@@ -154,8 +157,16 @@ impl Attempts {
             Ok(None) | Err(_) if peers.links.any(Introduction::is_paired) => {
                 self.pause = UNANSWERED_PAUSE_MAX;
             }
-            Ok(None) | Err(_) => self.pause = PAUSE,
+            Ok(None) | Err(_) => self.reset(),
         }
+    }
+
+    fn reset(&mut self) {
+        (self.pause, self.failures) = (PAUSE, 0);
+    }
+
+    fn fail(&mut self, longest: Duration) {
+        self.pause = Backoff::doubling(2 * PAUSE, longest).fail(&mut self.failures);
     }
 }
 
