@@ -53,6 +53,9 @@ pub use hind_connections::deferred;
 pub use hind_startup::network;
 pub use hind_system::{markers, restarts};
 
+/// How long a stop waits for the connections to read their sockets.
+const INPUT_TIMEOUT: Duration = Duration::from_millis(250);
+
 /// How a broker ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
@@ -461,6 +464,8 @@ impl Supervisor {
         }
         *stop_deadline = Some(tokio::time::Instant::now() + self.options.stop_timeout);
         self.turn_clients_away().await;
+        // Acknowledgements that have reached a socket still count. A busy producer does not hold up the stop.
+        let _ = tokio::time::timeout(INPUT_TIMEOUT, self.context.turn.collect_input()).await;
         self.context.turn.submit(Input::Operator(Operation::Stop));
     }
 

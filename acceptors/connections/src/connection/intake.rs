@@ -71,6 +71,11 @@ impl Connection {
         done
     }
 
+    /// Whether the socket has input that a later step will read. The runtime may not have noticed it yet, and then wakes the task.
+    pub(super) fn has_unread_input(&mut self, cx: &Context<'_>) -> bool {
+        self.may_read(cx) && self.wire.has_unread()
+    }
+
     fn may_read(&mut self, cx: &Context<'_>) -> bool {
         if self.machine.paused() || self.registration.mailbox.is_throttled() {
             return false;

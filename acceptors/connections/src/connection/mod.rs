@@ -304,6 +304,7 @@ impl Connection {
     /// the mailbox's is registered.
     fn step(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
         self.drain.check(now)?;
+        let is_input_requested = self.registration.mailbox.is_input_requested();
         let arrived = self.poll_reattach(cx, now)?;
         // Read before events fill the outbox again, so that a client that consumes a long message slowly can still send.
         let read = self.read(cx, now)?;
@@ -316,6 +317,9 @@ impl Connection {
         }
         let expired = self.expire(cx, now)?;
         self.submit();
+        if is_input_requested && !self.has_unread_input(cx) {
+            self.registration.mailbox.end_input_request();
+        }
         let was_full = self.outbox.is_full();
         if !self.outbox.is_empty() {
             self.wire

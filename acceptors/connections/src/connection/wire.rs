@@ -86,6 +86,13 @@ impl Wire {
         self.socket()?.tcp().take_error().unwrap_or_else(Some)
     }
 
+    /// Whether the system holds received bytes.
+    pub(super) fn has_unread(&self) -> bool {
+        let unread = |socket: &Socket| rustix::io::ioctl_fionread(socket.tcp());
+        self.socket()
+            .is_some_and(|it| unread(it).is_ok_and(|bytes| bytes > 0))
+    }
+
     /// Sends a TCP acknowledgement at once. A peer whose frames exceed its send buffer (HornetQ's clients have 32 KiB)
     /// would otherwise wait 40 ms for the delayed acknowledgement before it can send the rest.
     pub fn acknowledge(&self) {

@@ -11,7 +11,7 @@ use hind_ha::input::Input;
 use hind_model::command::Command;
 use hind_model::id::ConnectionId;
 
-use super::mailbox::Mailbox;
+use super::mailbox::{InputRequest, Mailbox};
 
 pub(super) enum Entry {
     Input(Input),
@@ -21,6 +21,8 @@ pub(super) enum Entry {
     Join(ConnectionId, Arc<Mailbox>, Arc<ConnectionFacts>),
     /// A connection is gone.
     Leave(ConnectionId),
+    /// Asks every connection for the input in its socket.
+    RequestInput(InputRequest),
 }
 
 impl Entry {

@@ -2,11 +2,13 @@
 //! The queue of events from the node to one connection.
 
 use std::collections::VecDeque;
+use std::convert::Infallible;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use hind_model::event::Event;
 use parking_lot::Mutex;
+use tokio::sync::mpsc;
 
 /// The events that a connection has not taken yet, and the waker of its task.
 ///
@@ -16,15 +18,21 @@ pub struct Mailbox {
     inner: Mutex<Inner>,
     /// Many of the connection's commands wait in the node, so its socket is not to be read.
     is_throttled: AtomicBool,
+    /// See [`Mailbox::request_input`].
+    is_input_requested: AtomicBool,
 }
+
+/// Whoever has requested input waits until every copy of this is dropped.
+pub(super) type InputRequest = mpsc::Sender<Infallible>;
 
 #[derive(Debug, Default)]
 struct Inner {
     events: VecDeque<Event>,
     /// The connection's task, while it sleeps.
     waker: Option<Waker>,
-    /// The throttle was lifted since the task last looked.
+    /// The throttle was lifted, or input was requested, since the task last looked.
     is_resumed: bool,
+    input_request: Option<InputRequest>,
 }
 
 impl Mailbox {
@@ -65,6 +73,26 @@ impl Mailbox {
     /// Whether the connection is not to be read from.
     pub fn is_throttled(&self) -> bool {
         self.is_throttled.load(Ordering::Acquire)
+    }
+
+    /// Asks the connection to submit all that its socket has received. Returns the task to wake.
+    #[must_use]
+    pub(super) fn request_input(&self, request: InputRequest) -> Option<Waker> {
+        let mut inner = self.inner.lock();
+        (inner.input_request, inner.is_resumed) = (Some(request), true);
+        self.is_input_requested.store(true, Ordering::Release);
+        inner.waker.take()
+    }
+
+    pub(crate) fn is_input_requested(&self) -> bool {
+        self.is_input_requested.load(Ordering::Acquire)
+    }
+
+    /// The connection has submitted the requested input.
+    pub(crate) fn end_input_request(&self) {
+        let mut inner = self.inner.lock();
+        self.is_input_requested.store(false, Ordering::Release);
+        inner.input_request = None;
     }
 
     /// Ready if there are events or reading may resume; otherwise registers the task's waker.

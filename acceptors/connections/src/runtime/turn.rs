@@ -29,7 +29,7 @@ use hind_model::topology::{ScaleDownGroups, Topology};
 use hind_model::trace::{Sampler, Span};
 use hind_system::clock::Clock;
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 use super::backlog::Backlog;
 use super::deferred::DeferredQueue;
@@ -231,6 +231,15 @@ impl Turn {
         self.enter([Entry::Leave(id)]);
     }
 
+    /// Waits until every connection has submitted what its socket has received. A client that keeps sending never gets there, so
+    /// the caller needs a time limit.
+    #[doc(hidden)]
+    pub async fn collect_input(&self) {
+        let (request, mut ended) = mpsc::channel(1);
+        self.enter([Entry::RequestInput(request)]);
+        ended.recv().await;
+    }
+
     /// For how long the turn that runs now has been running.
     pub fn running_for(&self) -> Option<Duration> {
         match self.began.load(Ordering::Relaxed) {
@@ -377,6 +386,12 @@ impl Turn {
                     locked.mailboxes.insert(id, mailbox);
                     locked.inputs.push(Input::Connected(id));
                     Input::Introduced(id, facts)
+                }
+                Entry::RequestInput(request) => {
+                    for mailbox in locked.mailboxes.iter() {
+                        locked.woken.extend(mailbox.request_input(request.clone()));
+                    }
+                    continue;
                 }
                 Entry::Leave(id) => {
                     locked.mailboxes.remove(id);
