@@ -19,6 +19,7 @@ use crate::queue_operation::remove::{remove_message, remove_messages};
 use crate::routing::Router;
 use crate::routing::plugin_events::report_expiry;
 use crate::routing::undelivered::{Cause, copy_of, dead_copy_of, undelivered_settings};
+use crate::session::transaction::Operation;
 use crate::state::State;
 use crate::storage::record::{Mark, Record};
 use crate::turn::{Turn, Unit};
@@ -50,9 +51,7 @@ pub(super) fn redeliver(
         return;
     };
     let attempts = entry.attempts + 1;
-    let logs = queue.logs(&entry.message);
-    let paged = entry.paged;
-    let was_scheduled = entry.scheduled != 0;
+
     if settings
         .max_delivery_attempts
         .is_some_and(|max| max > 0 && attempts >= max)
@@ -81,42 +80,82 @@ pub(super) fn redeliver(
     } else {
         turn.now.wall.saturating_add(millis(delay))
     };
-    let mut unit = Unit::new();
-    let records_max = router.cx.settings.max_redelivery_records;
-    let counts = records_max.is_none_or(|max| attempts <= max);
-    let waits = at != 0 || was_scheduled;
-    match paged {
-        Some(place) if counts || waits => unit.push(Record::PageMark {
-            queue: queue_id,
-            place,
-            message,
-            mark: Mark {
-                count: attempts,
-                scheduled: at,
-            },
-        }),
-        Some(_) => {}
-        None => {
-            unit.extend(counts.then_some(Record::DeliveryCount {
-                queue: queue_id,
-                message,
-                count: attempts,
-            }));
-            unit.extend(waits.then_some(Record::Scheduled {
-                queue: queue_id,
-                message,
-                at,
-            }));
-        }
-    }
-    if logs {
-        router.cx.commit(from, &unit, false, turn);
-    }
+    let mark = Mark {
+        count: attempts,
+        scheduled: at,
+    };
+    store_attempt(router.cx, from, (queue_id, message), mark, turn);
     if let Some(queue) = router.cx.state.queues.get_mut(queue_id) {
         queue.set_attempts(message, attempts);
         queue.set_delivery_time(message, at);
     }
     router.cx.make_ready(queue_id, message, turn.now);
+}
+
+/// Journals the new delivery count of a durable message, within `max-redelivery-records`, and a change of its scheduled time.
+fn store_attempt(
+    cx: &mut Context,
+    from: Option<ConnectionId>,
+    (queue, message): (QueueId, MessageId),
+    mark: Mark,
+    turn: &mut Turn<'_>,
+) {
+    let of = cx.state.queues.get(queue);
+    let Some(entry) = of.and_then(|of| of.entry(message).filter(|it| of.logs(&it.message))) else {
+        return;
+    };
+    let (count, at, mut unit) = (mark.count, mark.scheduled, Unit::new());
+    let counts = (cx.settings.max_redelivery_records).is_none_or(|max| count <= max);
+    let is_rescheduled = at != entry.scheduled;
+    match entry.paged {
+        Some(place) if counts || is_rescheduled => unit.push(Record::PageMark {
+            queue,
+            place,
+            message,
+            mark,
+        }),
+        Some(_) => {}
+        None => {
+            unit.extend(counts.then_some(Record::DeliveryCount {
+                queue,
+                message,
+                count,
+            }));
+            unit.extend(is_rescheduled.then_some(Record::Scheduled { queue, message, at }));
+        }
+    }
+    cx.commit(from, &unit, false, turn);
+}
+
+/// Counts an attempt for each message that a client holds unsettled or in an open transaction, as the end of its connection will.
+pub(crate) fn count_held_deliveries(cx: &mut Context, turn: &mut Turn<'_>) {
+    let mut held = Vec::new();
+    for (id, client) in cx.accepted(ConnectionId(0)) {
+        for (consumer, queue) in &client.consumers {
+            let of = cx.state.queues.get(*queue);
+            let consumer = of.and_then(|it| it.consumers().get(&(id, *consumer)));
+            if let Some(consumer) = consumer.filter(|it| !cx.serves_site(id, it.session)) {
+                held.extend(consumer.unsettled.iter().map(|message| (*queue, message)));
+            }
+        }
+        for operation in client.transactions.values().flat_map(|it| &it.operations) {
+            if let Operation::Settle {
+                queue, messages, ..
+            } = operation
+            {
+                held.extend(messages.iter().map(|message| (*queue, *message)));
+            }
+        }
+    }
+    for (queue, message) in held {
+        if let Some(entry) = cx.state.queues.get(queue).and_then(|it| it.entry(message)) {
+            let mark = Mark {
+                count: entry.attempts + 1,
+                scheduled: entry.scheduled,
+            };
+            store_attempt(cx, None, (queue, message), mark, turn);
+        }
+    }
 }
 
 /// Dead-letters a message. `detail` is its consumer's account of the failure, which is stored in the copy.

@@ -9,6 +9,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use super::Engine;
 use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
+use crate::delivery::redelivery::count_held_deliveries;
 use crate::large_message::download::close_downloads;
 use crate::routing::plugin_events::report_connection;
 use crate::session::facts::ConnectionFacts;
@@ -195,6 +196,13 @@ impl Engine {
             self.unmetered(|engine| engine.release_connection(former, turn));
             self.remove_connection(former, turn);
         }
+    }
+
+    /// The other broker of the pair is about to take over, and will not learn how the connections end here. Marks the messages
+    /// that they hold as redelivered.
+    #[doc(hidden)]
+    pub fn prepare_hand_over(&mut self, turn: &mut Turn<'_>) {
+        count_held_deliveries(&mut self.cx, turn);
     }
 
     /// Notifies all clients that the broker is stopping.

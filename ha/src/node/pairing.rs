@@ -191,7 +191,11 @@ impl Node {
                     question,
                 });
             }
-            Order::Freeze => self.hold(now, effects, |it| it.set_handing_over(true)),
+            Order::Freeze => {
+                self.hold(now, effects, |it| it.set_handing_over(true));
+                let turn = &mut effects.turn(now, &mut self.storage);
+                self.engine.prepare_hand_over(turn);
+            }
             Order::Thaw => self.hold(now, effects, |it| it.set_handing_over(false)),
             Order::Mute => {
                 let seen = self.engine.gate().durable();
