@@ -62,6 +62,7 @@ use crate::bridge::Bridges;
 use crate::cluster::Cluster;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::audit_commands::audit_command;
 use crate::delivery::Consumers;
 use crate::delivery::consumer::{close_consumer, make_exclusive};
 use crate::delivery::settle::{decline_delivery, settle_by_delivery, try_reject, try_settle};
@@ -297,7 +298,7 @@ impl Engine {
 
     fn dispatch_command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         if self.cx.settings.audit.base || self.cx.settings.audit.resource {
-            self.cx.command_audit().command(from, &command, turn);
+            audit_command(&self.cx, from, &command, turn);
         }
         match command {
             Command::Session(

@@ -11,6 +11,7 @@ use hind_model::time::Now;
 use smallvec::SmallVec;
 
 use crate::context::Context;
+use crate::context::mirror_spans::note_span;
 use crate::fate::Fate;
 use crate::gate::{Gate, Held};
 use crate::paging::PageStore;
@@ -298,7 +299,7 @@ impl Routed {
         {
             page.origins.set(place.index, from);
         }
-        cx.for_mirrors().note_span(place.page, &self.message, turn);
+        note_span(cx, place.page, &self.message, turn);
         let visible = cx.gate.is_open(position);
         pages.add_to_page(cx, place, visible, turn);
         if !visible {

@@ -16,106 +16,98 @@ use super::audit::caller;
 use crate::notice::Notice;
 use crate::turn::Turn;
 
-/// Writes these lines. It is borrowed from the context for one call.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CommandAudit<'a> {
-    cx: &'a Context,
-}
-
-impl Context {
-    pub(crate) fn command_audit(&self) -> CommandAudit<'_> {
-        CommandAudit { cx: self }
-    }
-}
-
-impl CommandAudit<'_> {
-    /// Audits a command before it is executed, whatever its outcome.
-    pub(crate) fn command(&self, from: ConnectionId, command: &Command, turn: &mut Turn<'_>) {
-        match command {
-            _ if self.cx.is_outgoing(from) => {}
-            Command::Session(id, SessionCommand::Open { identity, .. }) => {
-                self.session(from, *id, identity, turn);
-            }
-            Command::Consumer(_, ConsumerCommand::Open(open)) => {
-                self.consumer(from, open, turn);
-            }
-            Command::Terminus(_, TerminusCommand::Attach(attach)) => {
-                if let End::Source(open) = &attach.end {
-                    self.consumer(from, open, turn);
-                }
-            }
-            Command::Resource(session, resource, _) => {
-                self.resource(from, *session, resource, turn);
-            }
-            _ => {}
+/// Audits a command before it is executed, whatever its outcome.
+pub(crate) fn audit_command(
+    cx: &Context,
+    from: ConnectionId,
+    command: &Command,
+    turn: &mut Turn<'_>,
+) {
+    match command {
+        _ if cx.is_outgoing(from) => {}
+        Command::Session(id, SessionCommand::Open { identity, .. }) => {
+            audit_session(cx, from, *id, identity, turn);
         }
+        Command::Consumer(_, ConsumerCommand::Open(open)) => {
+            audit_consumer(cx, from, open, turn);
+        }
+        Command::Terminus(_, TerminusCommand::Attach(attach)) => {
+            if let End::Source(open) = &attach.end {
+                audit_consumer(cx, from, open, turn);
+            }
+        }
+        Command::Resource(session, resource, _) => {
+            audit_resource(cx, from, *session, resource, turn);
+        }
+        _ => {}
     }
+}
 
-    fn consumer(&self, from: ConnectionId, open: &ConsumerOpen, turn: &mut Turn<'_>) {
-        let on = source(from, open.session);
-        let what = || {
-            let (address, selector) = (&open.address, &open.selector);
-            format!(
-                "is creating a core consumer on target resource {on} with parameters: [{address}, {selector}]"
-            )
-        };
-        self.cx.audit(AuditLogger::Base, 601_265, from, what, turn);
-    }
+fn audit_consumer(cx: &Context, from: ConnectionId, open: &ConsumerOpen, turn: &mut Turn<'_>) {
+    let on = source(from, open.session);
+    let what = || {
+        let (address, selector) = (&open.address, &open.selector);
+        format!(
+            "is creating a core consumer on target resource {on} with parameters: [{address}, {selector}]"
+        )
+    };
+    cx.audit(AuditLogger::Base, 601_265, from, what, turn);
+}
 
-    fn session(&self, from: ConnectionId, id: SessionId, identity: &Identity, turn: &mut Turn<'_>) {
-        let remote = self
-            .cx
-            .clients
-            .get(from)
-            .map(|client| client.facts.remote());
-        let caller = caller(Some(identity), remote.as_deref());
-        let mut log = |logger, text: String| {
-            if self.cx.settings.audit.is_enabled(logger) {
-                turn.notices.push(Notice::Audit(logger, text));
-            }
-        };
-        let text =
-            format!("AMQ601715: User {caller} successfully authenticated on connection {from}");
-        log(AuditLogger::Resource, text);
-        let on = source(from, id);
-        let text =
-            format!("AMQ601267: User {caller} is creating a core session on target resource {on}");
-        log(AuditLogger::Base, text);
-    }
+fn audit_session(
+    cx: &Context,
+    from: ConnectionId,
+    id: SessionId,
+    identity: &Identity,
+    turn: &mut Turn<'_>,
+) {
+    let remote = cx.clients.get(from).map(|client| client.facts.remote());
+    let caller = caller(Some(identity), remote.as_deref());
+    let mut log = |logger, text: String| {
+        if cx.settings.audit.is_enabled(logger) {
+            turn.notices.push(Notice::Audit(logger, text));
+        }
+    };
+    let text = format!("AMQ601715: User {caller} successfully authenticated on connection {from}");
+    log(AuditLogger::Resource, text);
+    let on = source(from, id);
+    let text =
+        format!("AMQ601267: User {caller} is creating a core session on target resource {on}");
+    log(AuditLogger::Base, text);
+}
 
-    fn resource(
-        &self,
-        from: ConnectionId,
-        session: SessionId,
-        resource: &ResourceCommand,
-        turn: &mut Turn<'_>,
-    ) {
-        let (number, what, with) = match resource {
-            ResourceCommand::CreateAddress { address, .. } => {
-                (601_262, "is creating address", address.to_string())
-            }
-            ResourceCommand::CreateQueue(create) if create.shared => (
-                601_266,
-                "is creating a shared queue",
-                describe_queue(create),
-            ),
-            ResourceCommand::CreateQueue(create) => {
-                (601_065, "is creating a queue", describe_queue(create))
-            }
-            ResourceCommand::DeleteQueue { queue } => {
-                (601_072, "is deleting a queue", queue.to_string())
-            }
-            ResourceCommand::DeleteAddress { address } => {
-                (601_063, "is deleting an address", address.to_string())
-            }
-            ResourceCommand::Target { .. }
-            | ResourceCommand::QueryQueue { .. }
-            | ResourceCommand::QueryAddress { .. } => return,
-        };
-        let on = source(from, session);
-        let what = || format!("{what} on target resource: {on} with parameters: [{with}]");
-        self.cx.audit(AuditLogger::Base, number, from, what, turn);
-    }
+fn audit_resource(
+    cx: &Context,
+    from: ConnectionId,
+    session: SessionId,
+    resource: &ResourceCommand,
+    turn: &mut Turn<'_>,
+) {
+    let (number, what, with) = match resource {
+        ResourceCommand::CreateAddress { address, .. } => {
+            (601_262, "is creating address", address.to_string())
+        }
+        ResourceCommand::CreateQueue(create) if create.shared => (
+            601_266,
+            "is creating a shared queue",
+            describe_queue(create),
+        ),
+        ResourceCommand::CreateQueue(create) => {
+            (601_065, "is creating a queue", describe_queue(create))
+        }
+        ResourceCommand::DeleteQueue { queue } => {
+            (601_072, "is deleting a queue", queue.to_string())
+        }
+        ResourceCommand::DeleteAddress { address } => {
+            (601_063, "is deleting an address", address.to_string())
+        }
+        ResourceCommand::Target { .. }
+        | ResourceCommand::QueryQueue { .. }
+        | ResourceCommand::QueryAddress { .. } => return,
+    };
+    let on = source(from, session);
+    let what = || format!("{what} on target resource: {on} with parameters: [{with}]");
+    cx.audit(AuditLogger::Base, number, from, what, turn);
 }
 
 /// The session as the "target resource" of an audit line.

@@ -24,114 +24,100 @@ pub(crate) enum TransactionStep {
     RolledBack(TransactionId),
 }
 
-/// Writes these lines. It is borrowed from the context for one call.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct MessageAudit<'a> {
-    cx: &'a Context,
+/// Audits a sent message, after it has got its id.
+pub(crate) fn audit_sent(cx: &Context, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
+    let what = || {
+        let address = &message.address;
+        let message = describe_message(message);
+        format!("sent a message {message}, context: {address}, transaction: null")
+    };
+    cx.audit(LOGGER, 601_500, from, what, turn);
 }
 
-impl Context {
-    pub(crate) fn message_audit(&self) -> MessageAudit<'_> {
-        MessageAudit { cx: self }
+/// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
+pub(crate) fn audit_delivered(
+    cx: &Context,
+    queue: QueueId,
+    since: usize,
+    packets: &[Guarded],
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = cx.state.queues.get(queue) else {
+        return;
+    };
+    let what = |given: &Delivery| {
+        let message = describe_message(&given.message);
+        format!("is consuming a message from {}: {message}", queue.name())
+    };
+    let all = all_deliveries(&turn.events[since..], packets);
+    let all = Vec::from_iter(all.map(|(to, delivery)| (to, what(delivery))));
+    for (to, what) in all {
+        cx.audit(LOGGER, 601_501, to, || what, turn);
     }
 }
 
-impl MessageAudit<'_> {
-    /// Audits a sent message, after it has got its id.
-    pub(crate) fn sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
-        let what = || {
-            let address = &message.address;
-            let message = describe_message(message);
-            format!("sent a message {message}, context: {address}, transaction: null")
-        };
-        self.cx.audit(LOGGER, 601_500, from, what, turn);
+/// Audits acknowledgements. Call it before the messages are removed from the queue.
+pub(crate) fn audit_acknowledged(
+    cx: &Context,
+    from: ConnectionId,
+    queue: QueueId,
+    messages: &[MessageId],
+    turn: &mut Turn<'_>,
+) {
+    for message in describe_entries(cx, queue, messages) {
+        let what = || format!("acknowledged message from {message}, transaction: null");
+        cx.audit(LOGGER, 601_502, from, what, turn);
     }
+}
 
-    /// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
-    pub(crate) fn delivered(
-        &self,
-        queue: QueueId,
-        since: usize,
-        packets: &[Guarded],
-        turn: &mut Turn<'_>,
-    ) {
-        let Some(queue) = self.cx.state.queues.get(queue) else {
-            return;
-        };
-        let what = |given: &Delivery| {
-            let message = describe_message(&given.message);
-            format!("is consuming a message from {}: {message}", queue.name())
-        };
-        let all = all_deliveries(&turn.events[since..], packets);
-        let all = Vec::from_iter(all.map(|(to, delivery)| (to, what(delivery))));
-        for (to, what) in all {
-            self.cx.audit(LOGGER, 601_501, to, || what, turn);
+/// Audits a send or acknowledgement in a transaction.
+pub(crate) fn audit_operation(
+    cx: &Context,
+    from: ConnectionId,
+    operation: &Operation,
+    step: TransactionStep,
+    turn: &mut Turn<'_>,
+) {
+    let parts = match operation {
+        Operation::Send(send) => vec![(601_760, describe_message(&send.message).to_string())],
+        Operation::Settle {
+            queue, messages, ..
+        } => {
+            let all = describe_entries(cx, *queue, messages);
+            all.map(|text| (601_759, text)).collect()
         }
-    }
-
-    /// Audits acknowledgements. Call it before the messages are removed from the queue.
-    pub(crate) fn acknowledged(
-        &self,
-        from: ConnectionId,
-        queue: QueueId,
-        messages: &[MessageId],
-        turn: &mut Turn<'_>,
-    ) {
-        for message in self.describe_entries(queue, messages) {
-            let what = || format!("acknowledged message from {message}, transaction: null");
-            self.cx.audit(LOGGER, 601_502, from, what, turn);
-        }
-    }
-
-    /// Audits a send or acknowledgement in a transaction.
-    pub(crate) fn operation(
-        &self,
-        from: ConnectionId,
-        operation: &Operation,
-        step: TransactionStep,
-        turn: &mut Turn<'_>,
-    ) {
-        let parts = match operation {
-            Operation::Send(send) => vec![(601_760, describe_message(&send.message).to_string())],
-            Operation::Settle {
-                queue, messages, ..
-            } => {
-                let all = self.describe_entries(*queue, messages);
-                all.map(|text| (601_759, text)).collect()
-            }
+    };
+    for (added, text) in parts {
+        let (number, what) = match step {
+            TransactionStep::Added(id) if added == 601_760 => (
+                added,
+                format!("added a message send for: {text} to transaction: {id}"),
+            ),
+            TransactionStep::Added(id) => (
+                added,
+                format!("added acknowledgement of a message from {text} to transaction: {id}"),
+            ),
+            TransactionStep::RolledBack(id) => (
+                601_761,
+                format!("rolled back transaction {id} involving {text}"),
+            ),
         };
-        for (added, text) in parts {
-            let (number, what) = match step {
-                TransactionStep::Added(id) if added == 601_760 => (
-                    added,
-                    format!("added a message send for: {text} to transaction: {id}"),
-                ),
-                TransactionStep::Added(id) => (
-                    added,
-                    format!("added acknowledgement of a message from {text} to transaction: {id}"),
-                ),
-                TransactionStep::RolledBack(id) => (
-                    601_761,
-                    format!("rolled back transaction {id} involving {text}"),
-                ),
-            };
-            self.cx.audit(LOGGER, number, from, || what, turn);
-        }
+        cx.audit(LOGGER, number, from, || what, turn);
     }
+}
 
-    /// `<queue>: <message>` for each of the messages that is still on the queue.
-    fn describe_entries(
-        &self,
-        queue: QueueId,
-        messages: &[MessageId],
-    ) -> impl Iterator<Item = String> {
-        let queue = self.cx.state.queues.get(queue);
-        messages.iter().filter_map(move |id| {
-            let queue = queue?;
-            let message = &queue.entry(*id)?.message;
-            Some(format!("{}: {}", queue.name(), describe_message(message)))
-        })
-    }
+/// `<queue>: <message>` for each of the messages that is still on the queue.
+fn describe_entries(
+    cx: &Context,
+    queue: QueueId,
+    messages: &[MessageId],
+) -> impl Iterator<Item = String> {
+    let queue = cx.state.queues.get(queue);
+    messages.iter().filter_map(move |id| {
+        let queue = queue?;
+        let message = &queue.entry(*id)?.message;
+        Some(format!("{}: {}", queue.name(), describe_message(message)))
+    })
 }
 
 /// Formats a message without its body.

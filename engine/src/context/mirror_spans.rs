@@ -8,8 +8,8 @@ use hind_model::message::Message;
 use hind_model::ordered::OrderedMap;
 use hind_model::site::mirror::MirrorId;
 
-use super::mirrors::MirrorWriter;
 use crate::address::pages::Stage;
+use crate::context::Context;
 use crate::storage::record::{Row, RowKey, Span, Table};
 use crate::turn::Turn;
 
@@ -28,77 +28,74 @@ impl Spans {
     }
 }
 
-impl MirrorWriter<'_> {
-    /// Records that a page holds this message, if it has the identity of a mirrored one.
-    #[inline]
-    pub(crate) fn note_span(&mut self, page: PageId, message: &Message, turn: &mut Turn<'_>) {
-        if let Some(identity) = MirrorId::of(message)
-            && !self.cx.mirrors.spans.covers(page, identity)
-        {
-            self.widen_span(page, identity, turn);
-        }
+/// Records that a page holds this message, if it has the identity of a mirrored one.
+#[inline]
+pub(crate) fn note_span(cx: &mut Context, page: PageId, message: &Message, turn: &mut Turn<'_>) {
+    if let Some(identity) = MirrorId::of(message)
+        && !cx.mirrors.spans.covers(page, identity)
+    {
+        widen_span(cx, page, identity, turn);
     }
+}
 
-    fn widen_span(&mut self, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
-        if !self.cx.mirrors.spans.0.contains_key(&page) {
-            self.prune_spans(turn);
-        }
-        let spans = self.cx.mirrors.spans.0.entry(page).or_default();
-        let at = spans.iter().position(|it| *it.origin == *message.origin);
-        let at = at.unwrap_or_else(|| {
-            let (origin, first) = (message.origin.into(), message.id);
-            spans.push(Span {
-                origin,
-                first,
-                last: first,
-            });
-            spans.len() - 1
+fn widen_span(cx: &mut Context, page: PageId, message: MirrorId<'_>, turn: &mut Turn<'_>) {
+    if !cx.mirrors.spans.0.contains_key(&page) {
+        prune_spans(cx, turn);
+    }
+    let spans = cx.mirrors.spans.0.entry(page).or_default();
+    let at = spans.iter().position(|it| *it.origin == *message.origin);
+    let at = at.unwrap_or_else(|| {
+        let (origin, first) = (message.origin.into(), message.id);
+        spans.push(Span {
+            origin,
+            first,
+            last: first,
         });
-        let span = &mut spans[at];
-        span.first = span.first.min(message.id);
-        span.last = span.last.max(message.id.saturating_add(AHEAD));
-        let row = Row::MirrorSpan(page, span.clone());
-        let record = self.cx.row_record(row, turn.now.wall, turn);
-        self.cx.commit(None, &[record], false, turn);
-    }
+        spans.len() - 1
+    });
+    let span = &mut spans[at];
+    span.first = span.first.min(message.id);
+    span.last = span.last.max(message.id.saturating_add(AHEAD));
+    let row = Row::MirrorSpan(page, span.clone());
+    let record = cx.row_record(row, turn.now.wall, turn);
+    cx.commit(None, &[record], false, turn);
+}
 
-    /// Removes the spans of deleted pages.
-    fn prune_spans(&mut self, turn: &mut Turn<'_>) {
-        let (state, mut removals) = (&self.cx.state, Vec::new());
-        self.cx.mirrors.spans.0.retain(|page, spans| {
-            let is_gone = state.pages.get(*page).is_none();
-            for span in spans.iter().filter(|_| is_gone) {
-                let key = RowKey::MirrorSpan(*page, &span.origin);
-                removals.extend(state.cluster_entries().removal(key));
-            }
-            !is_gone
-        });
-        self.cx.commit(None, &removals, false, turn);
-    }
-
-    /// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
-    pub(crate) fn restore_spans(&mut self, turn: &mut Turn<'_>) {
-        for row in self.cx.state.cluster_entries().rows(Table::MirrorSpans) {
-            if let Row::MirrorSpan(page, span) = row {
-                let spans = self.cx.mirrors.spans.0.entry(*page).or_default();
-                spans.push(span.clone());
-            }
+/// Removes the spans of deleted pages.
+fn prune_spans(cx: &mut Context, turn: &mut Turn<'_>) {
+    let (state, mut removals) = (&cx.state, Vec::new());
+    cx.mirrors.spans.0.retain(|page, spans| {
+        let is_gone = state.pages.get(*page).is_none();
+        for span in spans.iter().filter(|_| is_gone) {
+            let key = RowKey::MirrorSpan(*page, &span.origin);
+            removals.extend(state.cluster_entries().removal(key));
         }
-        self.prune_spans(turn);
-        let open = self
-            .cx
-            .state
-            .pages
+        !is_gone
+    });
+    cx.commit(None, &removals, false, turn);
+}
+
+/// After recovery: reads the spans, and adds any that a crash has cut off behind its message.
+pub(crate) fn restore_spans(cx: &mut Context, turn: &mut Turn<'_>) {
+    for row in cx.state.cluster_entries().rows(Table::MirrorSpans) {
+        if let Row::MirrorSpan(page, span) = row {
+            let spans = cx.mirrors.spans.0.entry(*page).or_default();
+            spans.push(span.clone());
+        }
+    }
+    prune_spans(cx, turn);
+    let open = cx
+        .state
+        .pages
+        .iter()
+        .filter(|(_, it)| it.stage < Stage::Sealed);
+    let open = open.flat_map(|(id, page)| {
+        page.unwritten
             .iter()
-            .filter(|(_, it)| it.stage < Stage::Sealed);
-        let open = open.flat_map(|(id, page)| {
-            page.unwritten
-                .iter()
-                .map(move |it| (id, &it.record.message))
-        });
-        let marked = open.filter(|(_, it)| MirrorId::of(it).is_some());
-        for (page, message) in Vec::from_iter(marked.map(|(id, it)| (id, Arc::clone(it)))) {
-            self.note_span(page, &message, turn);
-        }
+            .map(move |it| (id, &it.record.message))
+    });
+    let marked = open.filter(|(_, it)| MirrorId::of(it).is_some());
+    for (page, message) in Vec::from_iter(marked.map(|(id, it)| (id, Arc::clone(it)))) {
+        note_span(cx, page, &message, turn);
     }
 }

@@ -9,7 +9,7 @@ use hind_model::ordered::OrderedMap;
 use hind_model::time::Instant;
 
 use super::Context;
-use super::mirrors::{MirrorWriter, Source};
+use super::mirrors::Source;
 use crate::state::State;
 use crate::turn::Turn;
 
@@ -77,45 +77,43 @@ impl Source {
     }
 }
 
-impl MirrorWriter<'_> {
-    /// Makes a client's commands wait if it has replies that do. Returns whether it has.
-    pub(crate) fn block_behind_mirror(&mut self, client: ConnectionId) -> bool {
-        let Some(hold) = self.cx.mirrors.holds.by_client.get_mut(&client) else {
-            return false;
-        };
-        if !std::mem::replace(&mut hold.is_blocked, true) {
-            self.cx.begin_job(Some(client));
-        }
-        true
+/// Makes a client's commands wait if it has replies that do. Returns whether it has.
+pub(crate) fn block_behind_mirror(cx: &mut Context, client: ConnectionId) -> bool {
+    let Some(hold) = cx.mirrors.holds.by_client.get_mut(&client) else {
+        return false;
+    };
+    if !std::mem::replace(&mut hold.is_blocked, true) {
+        cx.begin_job(Some(client));
     }
+    true
+}
 
-    /// Discards the replies of a client that is gone.
-    pub(crate) fn forget_hold(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        let hold = self.cx.mirrors.holds.by_client.remove(&client);
-        if hold.is_some_and(|it| it.is_blocked) {
-            self.cx.end_job(Some(client), turn);
-        }
+/// Discards the replies of a client that is gone.
+pub(crate) fn forget_hold(cx: &mut Context, client: ConnectionId, turn: &mut Turn<'_>) {
+    let hold = cx.mirrors.holds.by_client.remove(&client);
+    if hold.is_some_and(|it| it.is_blocked) {
+        cx.end_job(Some(client), turn);
     }
+}
 
-    /// Sends the replies whose events are confirmed.
-    pub(crate) fn release_holds(&mut self, turn: &mut Turn<'_>) {
-        let is_due = |cx: &Context, (event, _): (MessageId, Instant)| {
-            !cx.mirrors
-                .sources
-                .iter()
-                .any(|it| it.delays(&cx.state, event))
-        };
-        let mut holds = std::mem::take(&mut self.cx.mirrors.holds.by_client);
-        holds.retain(|client, hold| {
-            while let Some((_, reply)) = hold.replies.pop_front_if(|it| is_due(self.cx, it.0)) {
-                self.cx.send_through_gate(*client, reply, turn);
-            }
-            let is_over = is_due(self.cx, hold.latest) && hold.replies.is_empty();
-            if is_over && hold.is_blocked {
-                self.cx.end_job(Some(*client), turn);
-            }
-            !is_over
-        });
-        self.cx.mirrors.holds.by_client = holds;
-    }
+/// Sends the replies whose events are confirmed.
+pub(crate) fn release_holds(cx: &mut Context, turn: &mut Turn<'_>) {
+    let is_due = |cx: &Context, (event, _): (MessageId, Instant)| {
+        !cx.mirrors
+            .sources
+            .iter()
+            .any(|it| it.delays(&cx.state, event))
+    };
+    let mut holds = std::mem::take(&mut cx.mirrors.holds.by_client);
+    holds.retain(|client, hold| {
+        while let Some((_, reply)) = hold.replies.pop_front_if(|it| is_due(cx, it.0)) {
+            cx.send_through_gate(*client, reply, turn);
+        }
+        let is_over = is_due(cx, hold.latest) && hold.replies.is_empty();
+        if is_over && hold.is_blocked {
+            cx.end_job(Some(*client), turn);
+        }
+        !is_over
+    });
+    cx.mirrors.holds.by_client = holds;
 }

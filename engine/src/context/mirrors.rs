@@ -147,18 +147,7 @@ impl MirrorWatch {
     }
 }
 
-/// Writes the events and the other records of mirrors, and holds the replies that wait for them. It is borrowed from the context for one call.
-#[derive(Debug)]
-pub(crate) struct MirrorWriter<'a> {
-    pub cx: &'a mut Context,
-}
-
 impl Context {
-    #[inline]
-    pub(crate) fn for_mirrors(&mut self) -> MirrorWriter<'_> {
-        MirrorWriter { cx: self }
-    }
-
     /// Whether mirrors concern this address: it is neither temporary nor one of the broker's own.
     pub(crate) fn is_mirrored_address(&self, id: AddressId) -> bool {
         let address = self.state.addresses.get(id);
@@ -187,137 +176,122 @@ impl Context {
     }
 }
 
-impl MirrorWriter<'_> {
-    /// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
-    #[inline]
-    pub(crate) fn mirror_removal(
-        &mut self,
-        (queue, message): (QueueId, MessageId),
-        fate: Fate,
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) {
-        if self.cx.mirrors.is_on()
-            && let Some(entry) = self
-                .cx
-                .state
-                .queues
-                .get(queue)
-                .and_then(|it| it.entry(message))
-        {
-            let message = Arc::clone(&entry.message);
-            self.mirror_removal_of(queue, &message, fate, unit, turn);
-        }
+/// Adds to `unit` the events for a message that is about to leave a queue, where it is in memory.
+#[inline]
+pub(crate) fn mirror_removal(
+    cx: &mut Context,
+    (queue, message): (QueueId, MessageId),
+    fate: Fate,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    if cx.mirrors.is_on()
+        && let Some(entry) = cx.state.queues.get(queue).and_then(|it| it.entry(message))
+    {
+        let message = Arc::clone(&entry.message);
+        mirror_removal_of(cx, queue, &message, fate, unit, turn);
     }
+}
 
-    /// Likewise for a message that may be in a page.
-    pub(crate) fn mirror_removal_of(
-        &mut self,
-        queue: QueueId,
-        message: &Message,
-        fate: Fate,
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) {
-        if let Some(source) = self
-            .cx
-            .mirrors
-            .sources
-            .iter_mut()
-            .find(|it| it.queue == queue)
-        {
-            source.confirmed = source.confirmed.max(message.id);
-            let time = MirrorEvent::of(message).map(|it| it.time);
-            source.confirmed_time = time.unwrap_or(turn.now.wall);
-            return;
-        }
-        let (origin, id) = (MirrorId::of(message), message.id);
-        let identity = origin.unwrap_or(MirrorId {
-            origin: "",
-            id: id.0,
-        });
-        self.mirror_departure((queue, id), (identity, message.durable), fate, unit, turn);
+/// Likewise for a message that may be in a page.
+pub(crate) fn mirror_removal_of(
+    cx: &mut Context,
+    queue: QueueId,
+    message: &Message,
+    fate: Fate,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    if let Some(source) = cx.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+        source.confirmed = source.confirmed.max(message.id);
+        let time = MirrorEvent::of(message).map(|it| it.time);
+        source.confirmed_time = time.unwrap_or(turn.now.wall);
+        return;
     }
+    let (origin, id) = (MirrorId::of(message), message.id);
+    let identity = origin.unwrap_or(MirrorId {
+        origin: "",
+        id: id.0,
+    });
+    mirror_departure(
+        cx,
+        (queue, id),
+        (identity, message.durable),
+        fate,
+        unit,
+        turn,
+    );
+}
 
-    /// Likewise for a message of which only the identity is known, and whether it is durable.
-    pub(crate) fn mirror_departure(
-        &mut self,
-        (queue, message): (QueueId, MessageId),
-        (identity, is_durable): (MirrorId<'_>, bool),
-        fate: Fate,
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) {
-        let Some(of) = self
-            .cx
-            .state
-            .queues
-            .get(queue)
-            .filter(|it| self.cx.is_mirrored(it))
-        else {
-            return;
+/// Likewise for a message of which only the identity is known, and whether it is durable.
+pub(crate) fn mirror_departure(
+    cx: &mut Context,
+    (queue, message): (QueueId, MessageId),
+    (identity, is_durable): (MirrorId<'_>, bool),
+    fate: Fate,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let Some(of) = cx.state.queues.get(queue).filter(|it| cx.is_mirrored(it)) else {
+        return;
+    };
+    let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
+    let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
+    let via = cx.mirrors.via.clone();
+    for index in 0..cx.mirrors.sources.len() {
+        let source = &cx.mirrors.sources[index];
+        let action = match fate.counter() {
+            Counter::Acknowledged => Action::Acknowledge,
+            // Otherwise the backlog of the expiry address could bring a second copy.
+            Counter::Expired if source.backlog.is_none() => Action::Expire,
+            Counter::Expired | Counter::Killed => Action::Kill,
+            // The target's queue replaces its own messages.
+            Counter::Replaced => return,
         };
-        let (name, address) = (Arc::clone(of.name()), Arc::clone(of.address_name()));
-        let (address_id, is_durable) = (of.address_id(), is_durable && of.is_durable());
-        let via = self.cx.mirrors.via.clone();
-        for index in 0..self.cx.mirrors.sources.len() {
-            let source = &self.cx.mirrors.sources[index];
-            let action = match fate.counter() {
-                Counter::Acknowledged => Action::Acknowledge,
-                // Otherwise the backlog of the expiry address could bring a second copy.
-                Counter::Expired if source.backlog.is_none() => Action::Expire,
-                Counter::Expired | Counter::Killed => Action::Kill,
-                // The target's queue replaces its own messages.
-                Counter::Replaced => return,
+        if source.settings.acknowledgements
+            && source.has_passed(address_id, message)
+            && source.takes(&cx.state, &address, via.as_deref())
+        {
+            let event = MirrorEvent {
+                origin: identity.origin,
+                id: identity.id,
+                via: via.as_deref().unwrap_or_default(),
+                queues: [&*name].into(),
+                ..MirrorEvent::new(action, turn.now.wall)
             };
-            if source.settings.acknowledgements
-                && source.has_passed(address_id, message)
-                && source.takes(&self.cx.state, &address, via.as_deref())
-            {
-                let event = MirrorEvent {
-                    origin: identity.origin,
-                    id: identity.id,
-                    via: via.as_deref().unwrap_or_default(),
-                    queues: [&*name].into(),
-                    ..MirrorEvent::new(action, turn.now.wall)
-                };
-                let mut command = event.command(&address, Bytes::new());
-                command.durable = is_durable;
-                if let Some(id) = self.stage_event(index, command, unit, turn) {
-                    self.cx.mirrors.await_event(index, id);
-                }
+            let mut command = event.command(&address, Bytes::new());
+            command.durable = is_durable;
+            if let Some(id) = stage_event(cx, index, command, unit, turn) {
+                cx.mirrors.await_event(index, id);
             }
         }
     }
+}
 
-    /// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
-    /// [`Self::release_events`].
-    pub(crate) fn stage_event(
-        &mut self,
-        source: usize,
-        mut command: Message,
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) -> Option<MessageId> {
-        let (queue, id) = (
-            self.cx.mirrors.sources[source].queue,
-            MessageId(self.cx.new_id(turn)),
-        );
-        command.id = id;
-        let message = Arc::new(command);
-        match self.cx.state.queues.get(queue)?.logs(&message) {
-            true => unit.push(Record::Message(MessageRecord {
-                message,
-                routes: [Route {
-                    queue,
-                    count: 0,
-                    scheduled: 0,
-                }]
-                .into(),
-            })),
-            false => self.cx.state.put_on(queue, &message, 0, 0),
-        }
-        self.cx.mirrors.staged.push_back((queue, id));
-        Some(id)
+/// Puts a command on a mirror's queue, with a record in `unit` if it is journalled. It is held there until
+/// [`release_events`].
+pub(crate) fn stage_event(
+    cx: &mut Context,
+    source: usize,
+    mut command: Message,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) -> Option<MessageId> {
+    let (queue, id) = (cx.mirrors.sources[source].queue, MessageId(cx.new_id(turn)));
+    command.id = id;
+    let message = Arc::new(command);
+    match cx.state.queues.get(queue)?.logs(&message) {
+        true => unit.push(Record::Message(MessageRecord {
+            message,
+            routes: [Route {
+                queue,
+                count: 0,
+                scheduled: 0,
+            }]
+            .into(),
+        })),
+        false => cx.state.put_on(queue, &message, 0, 0),
     }
+    cx.mirrors.staged.push_back((queue, id));
+    Some(id)
 }

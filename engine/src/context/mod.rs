@@ -2,14 +2,14 @@
 //! The lowest layer of the engine, which every subsystem takes as an argument: durable state, the gate and the connections.
 
 mod audit;
-mod audit_commands;
+pub(crate) mod audit_commands;
 pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
 pub(crate) mod denials;
 mod memory;
 pub(crate) mod mirror_spans;
-mod mirror_sync;
+pub(crate) mod mirror_sync;
 pub(crate) mod mirrors;
 pub(crate) mod outgoing;
 pub(crate) mod own_address;

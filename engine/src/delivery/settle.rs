@@ -9,6 +9,7 @@ use hind_model::trace::Settlement;
 use super::redelivery::{dead_letter, expire_message, redeliver};
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::audit_messages::audit_acknowledged;
 use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::fate::{DeadReason, Fate};
 use crate::queue::consumer::Settled;
@@ -42,10 +43,7 @@ pub(crate) fn try_settle(
         return Ok(());
     };
     if router.cx.settings.audit.message && settle.outcome == Outcome::Accepted {
-        router
-            .cx
-            .message_audit()
-            .acknowledged(from, queue, &messages, turn);
+        audit_acknowledged(router.cx, from, queue, &messages, turn);
     }
     let confirmed = settle.ticket.is_some();
     settle_messages(

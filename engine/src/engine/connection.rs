@@ -7,6 +7,7 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::Engine;
+use crate::context::mirror_sync::forget_hold;
 use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::redelivery::count_held_deliveries;
@@ -49,7 +50,7 @@ impl Engine {
     /// Removes a connection after its deferred commands: rolls back its open transactions and returns its unsettled
     /// deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
-        self.cx.for_mirrors().forget_hold(client, turn);
+        forget_hold(&mut self.cx, client, turn);
         let is_known = self.cx.clients.contains_key(client);
         let must_wait = is_known && self.deferred.must_wait(&self.cx, client);
         if must_wait || !self.close_connection(client, turn) && is_known {
@@ -172,7 +173,7 @@ impl Engine {
         self.cx.blocks.forget(client);
         self.sites.closed(&mut self.cx, client);
         self.mirrors.closed(client);
-        self.cx.for_mirrors().forget_hold(client, turn);
+        forget_hold(&mut self.cx, client, turn);
         if let Some(forwarded) = self.cx.outgoing.remove(&client) {
             self.bridges
                 .connection_closed(&mut router!(self), client, forwarded, turn);

@@ -11,6 +11,7 @@ use super::Engine;
 use super::traces::trace_deliveries;
 use crate::capacity::release_capacity;
 use crate::consumer_key::ConsumerKey;
+use crate::context::audit_messages::audit_delivered;
 use crate::delivery::redelivery::expire_message;
 use crate::fate::Fate;
 use crate::queue::dispatch::{Guarded, RoundLimits, all_deliveries};
@@ -114,8 +115,7 @@ fn dispatch_from(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
         cx.state.work.spend_each(spans);
     }
     if cx.settings.audit.message {
-        cx.message_audit()
-            .delivered(id, before, &dispatched.packets, turn);
+        audit_delivered(cx, id, before, &dispatched.packets, turn);
     }
     let reported = cx.plugins.reports_deliveries();
     let reported = reported.then(|| deliveries(&turn.events[before..], &dispatched.packets));

@@ -7,6 +7,7 @@ use super::Engine;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
+use crate::routing::retroactive::copy_retroactive;
 use crate::transaction::end::continue_settlements;
 use crate::turn::Turn;
 
@@ -261,7 +262,7 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.routing.has_retroactive_copies()),
         deadline: |engine, now| at_once(engine.routing.has_retroactive_copies(), now),
-        run: |engine, turn| router!(engine).retroactive().copy(turn),
+        run: |engine, turn| copy_retroactive(&mut router!(engine), turn),
     },
     // The lists of all bindings for cluster members.
     Job {

@@ -7,6 +7,7 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::terminus::TerminusCommand;
 
 use super::Engine;
+use crate::context::mirror_sync::block_behind_mirror;
 use crate::flow_control::refusal_without_replica;
 use crate::mirror::Applied;
 use crate::turn::Turn;
@@ -28,7 +29,7 @@ impl Engine {
                 | Command::Terminus(_, TerminusCommand::Attach(_))
                 | Command::ClientSession(_, ClientSessionCommand::Attach(_))
         );
-        if starts_deliveries && self.cx.for_mirrors().block_behind_mirror(from) {
+        if starts_deliveries && block_behind_mirror(&mut self.cx, from) {
             self.deferred.repeat(from, command);
             return None;
         }

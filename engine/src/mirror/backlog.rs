@@ -16,6 +16,7 @@ use super::reader::{Found, PageReader, Read, Step, is_pending};
 use crate::address::pages::Page;
 use crate::context::Context;
 use crate::context::mirrors::Source;
+use crate::mirror::source::progress_record;
 use crate::paging::Depager;
 use crate::routed::Routed;
 use crate::routing::Router;
@@ -87,7 +88,7 @@ impl Backlog {
         if sent != before || !events.is_empty() {
             let mut unit = Unit::new();
             events.iter().for_each(|it| it.records(&mut unit));
-            unit.push(cx.for_mirrors().progress_record(index, turn));
+            unit.push(progress_record(cx, index, turn));
             cx.commit(None, &unit, true, turn);
             events
                 .into_iter()

@@ -8,7 +8,6 @@ use hind_model::site::mirror::{MirrorEvent, MirrorId};
 use smallvec::SmallVec;
 
 use crate::context::Context;
-use crate::context::mirrors::MirrorWriter;
 use crate::session::bridge_id_cache::CACHES_MAX;
 use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
@@ -27,37 +26,33 @@ pub(super) fn has_seen(cx: &Context, message: MirrorId<'_>) -> bool {
         .contains(&cache_of(message.origin), &message.id.to_be_bytes())
 }
 
-impl MirrorWriter<'_> {
-    /// The records that remember an event, to be committed with its effect. `None`: it is a repetition.
-    pub(super) fn remember(
-        &mut self,
-        event: &MirrorEvent<'_>,
-        turn: &mut Turn<'_>,
-    ) -> Option<Unit> {
-        let cx = &mut *self.cx;
-        let mut id = SmallVec::<[u8; 12]>::from_slice(&event.id.to_be_bytes());
-        // A backlog sends one message to the queues of several addresses in several events.
-        if !event.queues.is_empty() {
-            let add =
-                |digest, queue: &&str| crc32c_append(crc32c_append(digest, queue.as_bytes()), &[0]);
-            id.extend(event.queues.iter().fold(0, add).to_be_bytes());
-        }
-        let (cache, caches, mut unit) =
-            (cache_of(event.origin), cx.state.duplicates(), Unit::new());
-        if caches.contains(&cache, &id) {
-            return None;
-        }
-        if caches.len(&cache) == 0 {
-            let (count, oldest) = caches.least_recent(PREFIX);
-            let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
-            unit.extend(evicted.map(Record::DuplicateIdsCleared));
-            cx.spend(count as u64 / 16);
-        }
-        unit.push(Record::DuplicateId(DuplicateIdRecord {
-            address: cache.into(),
-            id: Bytes::copy_from_slice(&id),
-            sequence: cx.new_id(turn),
-        }));
-        Some(unit)
+/// The records that remember an event, to be committed with its effect. `None`: it is a repetition.
+pub(super) fn remember_event(
+    cx: &mut Context,
+    event: &MirrorEvent<'_>,
+    turn: &mut Turn<'_>,
+) -> Option<Unit> {
+    let mut id = SmallVec::<[u8; 12]>::from_slice(&event.id.to_be_bytes());
+    // A backlog sends one message to the queues of several addresses in several events.
+    if !event.queues.is_empty() {
+        let add =
+            |digest, queue: &&str| crc32c_append(crc32c_append(digest, queue.as_bytes()), &[0]);
+        id.extend(event.queues.iter().fold(0, add).to_be_bytes());
     }
+    let (cache, caches, mut unit) = (cache_of(event.origin), cx.state.duplicates(), Unit::new());
+    if caches.contains(&cache, &id) {
+        return None;
+    }
+    if caches.len(&cache) == 0 {
+        let (count, oldest) = caches.least_recent(PREFIX);
+        let evicted = oldest.filter(|_| count >= CACHES_MAX).cloned();
+        unit.extend(evicted.map(Record::DuplicateIdsCleared));
+        cx.spend(count as u64 / 16);
+    }
+    unit.push(Record::DuplicateId(DuplicateIdRecord {
+        address: cache.into(),
+        id: Bytes::copy_from_slice(&id),
+        sequence: cx.new_id(turn),
+    }));
+    Some(unit)
 }

@@ -27,11 +27,16 @@ use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
 
 use crate::context::Context;
+use crate::context::mirror_spans::restore_spans;
+use crate::context::mirror_sync::release_holds;
+use crate::mirror::source::forget_others;
+use crate::mirror::source::review_sync;
 use crate::notice::Notice;
 use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;
 use crate::routing::Router;
 use crate::routing::delete_address::AddressDeletions;
+use crate::routing::mirror::release_events;
 use crate::storage::Level;
 use crate::storage::record::{Row, RowKey};
 use crate::turn::Turn;
@@ -78,7 +83,7 @@ fn log(name: &Arc<str>, notice: MirrorNotice, turn: &mut Turn<'_>) {
 impl Mirrors {
     /// After recovery.
     pub(crate) fn restore(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
-        cx.for_mirrors().restore_spans(turn);
+        restore_spans(cx, turn);
         self.removals.restore(cx);
     }
 
@@ -89,14 +94,15 @@ impl Mirrors {
         sites: &SiteSettings,
         turn: &mut Turn<'_>,
     ) {
-        router.cx.for_mirrors().release_events(router.pages, turn);
+        release_events(router.cx, router.pages, turn);
         let all = sites.connections.iter();
         self.postponed =
             Vec::from_iter(all.filter_map(|it| Some((Arc::clone(&it.name), it.mirror.clone()?))));
-        router
-            .cx
-            .for_mirrors()
-            .forget_others(|name| self.postponed.iter().any(|it| *it.0 == *name), turn);
+        forget_others(
+            router.cx,
+            |name| self.postponed.iter().any(|it| *it.0 == *name),
+            turn,
+        );
         for index in (0..self.jobs.len()).rev() {
             let source = &router.cx.mirrors.sources[index];
             match self
@@ -202,7 +208,7 @@ impl Mirrors {
         self.purge.advance(router.cx, depager, turn);
         for (index, jobs) in self.jobs.iter_mut().enumerate() {
             jobs.announce(router.cx, index, turn);
-            router.cx.for_mirrors().release_events(router.pages, turn);
+            release_events(router.cx, router.pages, turn);
             let source = &router.cx.mirrors.sources[index];
             // A message that is on its way to thousands of queues would be seen on only some.
             if jobs.announced.is_none()
@@ -220,8 +226,8 @@ impl Mirrors {
         // Every unit is committed by now, so these have been removed already.
         cx.mirrors.staged.pop_front();
         cx.mirrors.holds.unclaimed = None;
-        cx.for_mirrors().review_sync(turn);
-        cx.for_mirrors().release_holds(turn);
+        review_sync(cx, turn);
+        release_holds(cx, turn);
     }
 
     /// Passes on a read of a page.

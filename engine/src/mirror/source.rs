@@ -13,11 +13,12 @@ use hind_model::time::Instant;
 use super::backlog::Backlog;
 use super::log;
 use crate::context::Context;
-use crate::context::mirrors::{MirrorWriter, Source};
+use crate::context::mirrors::Source;
 use crate::context::site_watch::Subject;
 use crate::notice::site::MirrorNotice;
 use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
+use crate::routing::mirror::announce_binding;
 use crate::storage::Position;
 use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::turn::Turn;
@@ -83,7 +84,7 @@ impl Jobs {
         });
         // First, so that the store has its format level before it has an event.
         if stored.is_none() {
-            let record = router.cx.for_mirrors().progress_record(index, turn);
+            let record = progress_record(router.cx, index, turn);
             router.cx.commit(None, &[record], true, turn);
         }
         router.cx.mirrors.sources[index].queue =
@@ -129,10 +130,10 @@ impl Jobs {
                 Some(Subject::Queue(id))
                     if self.is_resumed
                         && !cx.state.queues.get(id).is_some_and(|it| it.is_configured()) => {}
-                Some(subject) => cx.for_mirrors().announce((index, None), subject, turn),
+                Some(subject) => announce_binding(cx, (index, None), subject, turn),
                 None if self.is_resumed || cx.mirrors.sources[index].backlog.is_some() => {}
                 None => {
-                    let record = cx.for_mirrors().progress_record(index, turn);
+                    let record = progress_record(cx, index, turn);
                     cx.commit(None, &[record], true, turn);
                 }
             }
@@ -159,61 +160,56 @@ pub(super) fn sync_deadline(cx: &Context) -> Option<Instant> {
     Some(since.after(late.filter_map(|it| it.settings.sync_timeout()).min()?))
 }
 
-impl MirrorWriter<'_> {
-    /// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.
-    pub(super) fn forget_others(&mut self, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
-        let cx = &mut *self.cx;
-        let mut unit = Vec::new();
-        for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
-            if let Row::Mirror {
-                connection: name, ..
-            } = &*entry.row
-                && !wanted(name)
-            {
-                unit.push(Record::SettingRemoved(entry.id));
-                let queue = cx.state.queues.named(&queue_name(name));
-                let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
-                log(name, MirrorNotice::Removed { events }, turn);
-            }
+/// Forgets the mirrors that are not `wanted`. They have missed events, so each is a new one if it returns. Their queues stay.
+pub(super) fn forget_others(cx: &mut Context, wanted: impl Fn(&str) -> bool, turn: &mut Turn<'_>) {
+    let mut unit = Vec::new();
+    for entry in cx.state.cluster_entries().of(Table::Mirrors).after(0) {
+        if let Row::Mirror {
+            connection: name, ..
+        } = &*entry.row
+            && !wanted(name)
+        {
+            unit.push(Record::SettingRemoved(entry.id));
+            let queue = cx.state.queues.named(&queue_name(name));
+            let events = queue.map_or(0, |it| cx.state.message_count(it.id()));
+            log(name, MirrorNotice::Removed { events }, turn);
         }
-        cx.commit(None, &unit, true, turn);
     }
+    cx.commit(None, &unit, true, turn);
+}
 
-    /// The record of how far a mirror's backlog has been sent.
-    pub(super) fn progress_record(&mut self, index: usize, turn: &mut Turn<'_>) -> Record {
-        let cx = &mut *self.cx;
-        let source = &cx.mirrors.sources[index];
-        let row = Row::Mirror {
-            connection: Arc::clone(&source.name),
-            progress: match source.backlog {
-                Some((address, message)) => MirrorProgress::Backlog(address, message),
-                None => completion(&source.settings),
-            },
+/// The record of how far a mirror's backlog has been sent.
+pub(super) fn progress_record(cx: &mut Context, index: usize, turn: &mut Turn<'_>) -> Record {
+    let source = &cx.mirrors.sources[index];
+    let row = Row::Mirror {
+        connection: Arc::clone(&source.name),
+        progress: match source.backlog {
+            Some((address, message)) => MirrorProgress::Backlog(address, message),
+            None => completion(&source.settings),
+        },
+    };
+    cx.row_record(row, turn.now.wall, turn)
+}
+
+/// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
+pub(super) fn review_sync(cx: &mut Context, turn: &mut Turn<'_>) {
+    let oldest = cx.mirrors.holds.oldest();
+    for source in cx.mirrors.sources.iter_mut().filter(|it| it.settings.sync) {
+        let Some(timeout) = source.settings.sync_timeout() else {
+            continue;
         };
-        cx.row_record(row, turn.now.wall, turn)
-    }
-
-    /// Makes a mirror asynchronous when a client has waited too long for it, and synchronous again when it has caught up.
-    pub(super) fn review_sync(&mut self, turn: &mut Turn<'_>) {
-        let cx = &mut *self.cx;
-        let oldest = cx.mirrors.holds.oldest();
-        for source in cx.mirrors.sources.iter_mut().filter(|it| it.settings.sync) {
-            let Some(timeout) = source.settings.sync_timeout() else {
-                continue;
-            };
-            if !source.is_sync {
-                let (events, millis) = source.lag(&cx.state, turn.now.wall);
-                if events == 0 || u128::from(millis) < timeout.as_millis() / 4 {
-                    source.is_sync = true;
-                    log(&source.name, MirrorNotice::SyncResumed, turn);
-                }
-            } else if let Some((event, since)) = oldest
-                && since.after(timeout) <= turn.now.monotonic
-                && source.delays(&cx.state, event)
-            {
-                source.is_sync = false;
-                log(&source.name, MirrorNotice::SyncTimedOut(timeout), turn);
+        if !source.is_sync {
+            let (events, millis) = source.lag(&cx.state, turn.now.wall);
+            if events == 0 || u128::from(millis) < timeout.as_millis() / 4 {
+                source.is_sync = true;
+                log(&source.name, MirrorNotice::SyncResumed, turn);
             }
+        } else if let Some((event, since)) = oldest
+            && since.after(timeout) <= turn.now.monotonic
+            && source.delays(&cx.state, event)
+        {
+            source.is_sync = false;
+            log(&source.name, MirrorNotice::SyncTimedOut(timeout), turn);
         }
     }
 }

@@ -17,9 +17,11 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use super::Applied;
 use super::removal::take_early;
 use crate::context::Context;
+use crate::context::mirrors::mirror_removal_of;
 use crate::context::own_address::is_announced;
 use crate::context::site_watch::Subject;
 use crate::management::QueueConfiguration;
+use crate::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;
 use crate::queue::Queue;
 use crate::routing::Target;
@@ -42,7 +44,7 @@ impl Applied<'_> {
         let is_wanted = *self.router.cx.node_id != *event.origin
             && is_announced(&self.router.cx.settings, name);
         let Some(mut unit) = is_wanted
-            .then(|| self.router.cx.for_mirrors().remember(event, turn))
+            .then(|| remember_event(self.router.cx, event, turn))
             .flatten()
         else {
             self.router.cx.wait_for_everything(from, turn);
@@ -82,13 +84,7 @@ impl Applied<'_> {
         let early = take_early(self.router.cx, identity, &mut plan.first.queues, &mut unit);
         let routed = self.router.place(plan, turn);
         for (queue, why) in early {
-            self.router.cx.for_mirrors().mirror_removal_of(
-                queue,
-                &routed.message,
-                why,
-                &mut unit,
-                turn,
-            );
+            mirror_removal_of(self.router.cx, queue, &routed.message, why, &mut unit, turn);
         }
         routed.records(&mut unit);
         self.router
@@ -162,7 +158,7 @@ impl Applied<'_> {
         // A deletion that is applied again would take the messages with it that have followed it.
         let unit = match event.id {
             0 => Some(Default::default()),
-            _ => self.router.cx.for_mirrors().remember(event, turn),
+            _ => remember_event(self.router.cx, event, turn),
         };
         if let Some(unit) = unit {
             match event.action {

@@ -5,6 +5,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
 
 use crate::context::Context;
+use crate::context::audit_messages::audit_acknowledged;
 use crate::fate::Fate;
 use crate::queue_operation::packet_id::deliver_reserved;
 use crate::queue_operation::remove::{remove_in_flight, remove_message};
@@ -63,8 +64,7 @@ fn end_packet(
         queue.entry(flight.message).is_some()
     });
     if cx.settings.audit.message {
-        cx.message_audit()
-            .acknowledged(from, flight.queue, &[flight.message], turn);
+        audit_acknowledged(cx, from, flight.queue, &[flight.message], turn);
     }
     let mut unit = Unit::new();
     if kept {

@@ -5,6 +5,8 @@ use hind_model::id::{ConnectionId, MessageId, QueueId};
 use hind_model::site::mirror::MirrorId;
 
 use crate::context::Context;
+use crate::context::mirrors::mirror_departure;
+use crate::context::mirrors::mirror_removal;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::state::State;
@@ -52,9 +54,7 @@ fn report_departure(
             // This frees memory for its next messages.
             cx.mark_dirty(queue_id);
         }
-        None => cx
-            .for_mirrors()
-            .mirror_removal((queue_id, message), fate, unit, turn),
+        None => mirror_removal(cx, (queue_id, message), fate, unit, turn),
     }
 }
 
@@ -119,8 +119,7 @@ pub(crate) fn remove_paged(
 ) {
     cx.state.queues.count_fate(queue, fate, 1, turn.now.wall);
     if let Some(identity) = identity {
-        cx.for_mirrors()
-            .mirror_departure((queue, message), identity, fate, unit, turn);
+        mirror_departure(cx, (queue, message), identity, fate, unit, turn);
     }
     erase_paged(&mut cx.state, queue, place, message, unit, turn);
     // The address stops paging with its last message.

@@ -16,6 +16,10 @@ use crate::cluster::notification::BINDING_ADDED;
 use crate::context::Context;
 use crate::context::site_watch::Subject;
 use crate::retained::RESERVED;
+use crate::routing::mirror::mirror_deletion;
+use crate::routing::retroactive::deploy_retroactive;
+use crate::routing::retroactive::start_copy;
+use crate::routing::retroactive::undeploy_retroactive;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::{Turn, Unit};
 
@@ -93,7 +97,7 @@ impl Router<'_> {
         if existing.is_none() {
             self.cx.mirrors.note_created(Subject::Address(id));
             report_address(self, &record, true, turn);
-            self.retroactive().deploy(id, turn);
+            deploy_retroactive(self, id, turn);
         }
         id
     }
@@ -198,7 +202,7 @@ impl Router<'_> {
             self.cx.state.put_queue(record, false);
         }
         self.cx.mirrors.note_created(Subject::Queue(id));
-        self.retroactive().start_copy(id, turn);
+        start_copy(self, id, turn);
         self.cx.log_queue(id, true, turn);
         self.notify_of_binding(id, true, turn);
         self.cluster
@@ -253,9 +257,7 @@ impl Router<'_> {
         let announced = self.cluster.announcement_of(self.cx, id);
         self.cluster.note_deleted_local_queue(self.cx, id);
         let mut unit = Unit::from_iter(durable.then_some(Record::QueueRemoved(id)));
-        self.cx
-            .for_mirrors()
-            .mirror_deletion(Subject::Queue(id), &mut unit, turn);
+        mirror_deletion(self.cx, Subject::Queue(id), &mut unit, turn);
         self.cx.commit(from, &unit, true, turn);
         if !durable {
             self.cx.state.remove_queue(id, turn.storage.live());
@@ -309,13 +311,11 @@ impl Router<'_> {
         let address = self.cx.state.addresses.get(id);
         let record = address.map(|address| address.record.clone());
         let mut unit = Unit::from_iter([Record::AddressRemoved(id)]);
-        self.cx
-            .for_mirrors()
-            .mirror_deletion(Subject::Address(id), &mut unit, turn);
+        mirror_deletion(self.cx, Subject::Address(id), &mut unit, turn);
         self.cx.commit(from, &unit, false, turn);
         self.cx.sites.note(Subject::Address(id));
         if let Some(record) = record {
-            self.retroactive().undeploy(&record.name, turn);
+            undeploy_retroactive(self, &record.name, turn);
             report_address(self, &record, false, turn);
             self.own
                 .advisories

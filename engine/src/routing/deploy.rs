@@ -20,6 +20,8 @@ use crate::context::Context;
 use crate::notice::Notice;
 use crate::paging::PageStore;
 use crate::queue::Queue;
+use crate::routing::retroactive::deploy_retroactive;
+use crate::routing::retroactive::undeploy_retroactive;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::Record;
@@ -158,7 +160,7 @@ impl Router<'_> {
                     self.cx.commit(None, &removed, false, turn);
                     report_address(self, &record, false, turn);
                     let address = record.name;
-                    self.retroactive().undeploy(&address, turn);
+                    undeploy_retroactive(self, &address, turn);
                     turn.notices.push(Notice::AddressUndeployed { address });
                 }
             }
@@ -203,7 +205,7 @@ impl Deployment {
         for divert in former.iter() {
             if let Some(id) = router.cx.state.addresses.id(&divert.deployment.address) {
                 router.cx.state.refresh_settings_of(id);
-                router.retroactive().deploy(id, turn);
+                deploy_retroactive(router, id, turn);
             }
         }
     }
@@ -274,7 +276,7 @@ impl Deployment {
             let undeploy = Step::Undeploy(ScanPosition::default());
             return self.undeploys.then_some(undeploy);
         };
-        router.retroactive().deploy(id, turn);
+        deploy_retroactive(router, id, turn);
         Some(Step::Retroactive(id))
     }
 }

@@ -15,7 +15,7 @@ use smallvec::SmallVec;
 use super::plan::{Hop, InHistory};
 use super::queue_json::to_json;
 use crate::context::Context;
-use crate::context::mirrors::MirrorWriter;
+use crate::context::mirrors::stage_event;
 use crate::context::site_watch::Subject;
 use crate::paging::PageStore;
 use crate::routed::{Chosen, Routed};
@@ -65,250 +65,229 @@ fn address_json(address: &AddressRecord) -> Json {
     ])
 }
 
-impl MirrorWriter<'_> {
-    /// Appends to `copies` the events of a message for its queues on this node, or for the stream of its address.
-    pub(super) fn mirror_message(
-        &mut self,
-        pages: &mut PageStore,
-        hop: &Hop,
-        copies: &mut Vec<Routed>,
-        turn: &mut Turn<'_>,
-    ) {
-        let (cx, message, chosen) = (&mut *self.cx, &*hop.message, &hop.queues);
-        let (address, from) = (hop.arrival.target.address, hop.arrival.from);
-        if chosen.is_empty() && hop.history != InHistory::Stream || !cx.is_mirrored_address(address)
+/// Appends to `copies` the events of a message for its queues on this node, or for the stream of its address.
+pub(super) fn mirror_message(
+    cx: &mut Context,
+    pages: &mut PageStore,
+    hop: &Hop,
+    copies: &mut Vec<Routed>,
+    turn: &mut Turn<'_>,
+) {
+    let (message, chosen) = (&*hop.message, &hop.queues);
+    let (address, from) = (hop.arrival.target.address, hop.arrival.from);
+    if chosen.is_empty() && hop.history != InHistory::Stream || !cx.is_mirrored_address(address) {
+        return;
+    }
+    release_events(cx, pages, turn);
+    // Which of several anycast queues gets a message depends on the site.
+    let reach = cx.state.addresses.reach(address);
+    let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
+    let is_exact = hop.is_exact
+        || reach.len() > 1
+            && reach
+                .iter()
+                .any(|it| routing(it) == Some(RoutingType::Anycast));
+    let (name, origin) = (split_fqqn(&message.address).0, MirrorId::of(message));
+    for index in 0..cx.mirrors.sources.len() {
+        let (watch, source) = (&cx.mirrors, &cx.mirrors.sources[index]);
+        let is_copied_there = (watch.expiring.as_ref())
+            .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
+        let is_from_there = origin.is_some_and(|it| Some(it.origin) == source.target.as_deref());
+        if is_copied_there || is_from_there || !source.takes(&cx.state, name, watch.via.as_deref())
         {
-            return;
+            continue;
         }
-        cx.for_mirrors().release_events(pages, turn);
-        // Which of several anycast queues gets a message depends on the site.
-        let reach = cx.state.addresses.reach(address);
-        let routing = |id: &QueueId| Some(cx.state.queues.get(*id)?.routing());
-        let is_exact = hop.is_exact
-            || reach.len() > 1
-                && reach
-                    .iter()
-                    .any(|it| routing(it) == Some(RoutingType::Anycast));
-        let (name, origin) = (split_fqqn(&message.address).0, MirrorId::of(message));
-        for index in 0..cx.mirrors.sources.len() {
-            let (watch, source) = (&cx.mirrors, &cx.mirrors.sources[index]);
-            let is_copied_there = (watch.expiring.as_ref())
-                .is_some_and(|it| source.backlog.is_none() && source.settings.selects(it));
-            let is_from_there =
-                origin.is_some_and(|it| Some(it.origin) == source.target.as_deref());
-            if is_copied_there
-                || is_from_there
-                || !source.takes(&cx.state, name, watch.via.as_deref())
-            {
+        let mut queues = SmallVec::<[&str; 1]>::new();
+        // No backlog will bring a message that only a history has.
+        if !chosen.is_empty() && (is_exact || source.backlog.is_some() || watch.expiring.is_some())
+        {
+            let all = chosen.logged.iter().chain(&chosen.volatile);
+            let all = all.filter_map(|id| cx.state.queues.get(*id));
+            let sent = all
+                .filter(|it| cx.is_mirrored(it) && source.has_passed(it.address_id(), message.id));
+            queues.extend(sent.map(|it| &**it.name()));
+            if queues.is_empty() {
                 continue;
             }
-            let mut queues = SmallVec::<[&str; 1]>::new();
-            // No backlog will bring a message that only a history has.
-            if !chosen.is_empty()
-                && (is_exact || source.backlog.is_some() || watch.expiring.is_some())
-            {
-                let all = chosen.logged.iter().chain(&chosen.volatile);
-                let all = all.filter_map(|id| cx.state.queues.get(*id));
-                let sent = all.filter(|it| {
-                    cx.is_mirrored(it) && source.has_passed(it.address_id(), message.id)
-                });
-                queues.extend(sent.map(|it| &**it.name()));
-                if queues.is_empty() {
-                    continue;
-                }
-            }
-            let (event, barrier) = (
-                send_event(cx, message, queues, turn.now.wall),
-                source.barrier,
-            );
-            if let Some(routed) = Routed::moved(cx, event, (source.queue, 0), turn) {
-                from.into_iter().for_each(|it| cx.wait_for(it, barrier));
-                cx.mirrors.await_event(index, routed.message.id);
-                copies.push(routed);
-            }
+        }
+        let (event, barrier) = (
+            send_event(cx, message, queues, turn.now.wall),
+            source.barrier,
+        );
+        if let Some(routed) = Routed::moved(cx, event, (source.queue, 0), turn) {
+            from.into_iter().for_each(|it| cx.wait_for(it, barrier));
+            cx.mirrors.await_event(index, routed.message.id);
+            copies.push(routed);
         }
     }
+}
 
-    /// Adds to `unit` the events for an address or a queue that is about to be deleted.
-    pub(super) fn mirror_deletion(
-        &mut self,
-        subject: Subject,
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) {
-        let cx = &mut *self.cx;
-        let via = cx.mirrors.via.clone();
-        for source in 0..cx.mirrors.sources.len() {
-            if cx.mirrors.sources[source].settings.queue_removal {
-                cx.for_mirrors().stage_binding(
-                    (source, via.as_deref()),
-                    (subject, false),
-                    unit,
-                    turn,
-                );
-            }
+/// Adds to `unit` the events for an address or a queue that is about to be deleted.
+pub(super) fn mirror_deletion(
+    cx: &mut Context,
+    subject: Subject,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let via = cx.mirrors.via.clone();
+    for source in 0..cx.mirrors.sources.len() {
+        if cx.mirrors.sources[source].settings.queue_removal {
+            stage_binding(cx, (source, via.as_deref()), (subject, false), unit, turn);
         }
     }
+}
 
-    /// Gives one mirror the event that creates an address or a queue.
-    pub(crate) fn announce(
-        &mut self,
-        to: (usize, Option<&str>),
-        subject: Subject,
-        turn: &mut Turn<'_>,
-    ) {
-        let cx = &mut *self.cx;
-        if cx.mirrors.sources[to.0].settings.queue_creation {
-            let mut unit = Unit::new();
-            cx.for_mirrors()
-                .stage_binding(to, (subject, true), &mut unit, turn);
-            cx.commit(None, &unit, false, turn);
-        }
+/// Gives one mirror the event that creates an address or a queue.
+pub(crate) fn announce_binding(
+    cx: &mut Context,
+    to: (usize, Option<&str>),
+    subject: Subject,
+    turn: &mut Turn<'_>,
+) {
+    if cx.mirrors.sources[to.0].settings.queue_creation {
+        let mut unit = Unit::new();
+        stage_binding(cx, to, (subject, true), &mut unit, turn);
+        cx.commit(None, &unit, false, turn);
     }
+}
 
-    fn stage_binding(
-        &mut self,
-        (source, via): (usize, Option<&str>),
-        (subject, is_created): (Subject, bool),
-        unit: &mut Unit,
-        turn: &mut Turn<'_>,
-    ) {
-        let cx = &mut *self.cx;
-        let state = &cx.state;
-        let (action, address, queue, body) = match subject {
-            Subject::Address(id)
-                if let Some(it) = state.addresses.get(id)
-                    && cx.is_mirrored_address(id) =>
-            {
-                let action = if is_created {
-                    Action::AddAddress
-                } else {
-                    Action::DeleteAddress
-                };
-                (
-                    action,
-                    Arc::clone(&it.record.name),
-                    None,
-                    address_json(&it.record).to_string(),
-                )
-            }
-            Subject::Queue(id)
-                if let Some(it) = state.queues.get(id)
-                    && cx.is_mirrored(it) =>
-            {
-                let (action, body) = match is_created {
-                    true => (
-                        Action::CreateQueue,
-                        queue_json(to_json(state, it, true, false)),
-                    ),
-                    false => (Action::DeleteQueue, it.name().to_string()),
-                };
-                (
-                    action,
-                    Arc::clone(it.address_name()),
-                    Some(Arc::clone(it.name())),
-                    body,
-                )
-            }
-            _ => return,
-        };
-        let mirror = &cx.mirrors.sources[source];
-        let is_taken = match is_created {
-            true => mirror.takes_creation(state, &address, via),
-            false => mirror.takes(state, &address, via),
-        };
-        if is_taken {
-            cx.spend(crate::work::BINDING);
-            let event = MirrorEvent {
-                id: cx.new_id(turn),
-                via: via.unwrap_or_default(),
-                queues: queue.as_deref().into_iter().collect(),
-                ..MirrorEvent::new(action, turn.now.wall)
-            };
-            cx.for_mirrors().stage_event(
-                source,
-                event.command(&address, Bytes::from(body)),
-                unit,
-                turn,
-            );
-        }
-    }
-
-    /// Announces the new addresses and queues, and passes on the staged events whose records are committed, in order.
-    pub(crate) fn release_events(&mut self, pages: &mut PageStore, turn: &mut Turn<'_>) {
-        let cx = &mut *self.cx;
-        while let Some((subject, via)) = cx.mirrors.created.pop_front() {
-            for source in 0..cx.mirrors.sources.len() {
-                cx.for_mirrors()
-                    .announce((source, via.as_deref()), subject, turn);
-            }
-        }
-        while let Some(&(queue, id)) = cx.mirrors.staged.front() {
-            let of = cx.state.queues.get(queue);
-            let event = of
-                .and_then(|it| it.entry(id))
-                .map(|it| Arc::clone(&it.message));
-            if of.is_some() && event.is_none() {
-                return;
-            }
-            cx.mirrors.staged.pop_front();
-            if let Some(event) = event {
-                cx.for_mirrors().release_event(pages, queue, &event, turn);
-            }
-        }
-    }
-
-    /// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
-    fn release_event(
-        &mut self,
-        pages: &mut PageStore,
-        queue: QueueId,
-        event: &Message,
-        turn: &mut Turn<'_>,
-    ) {
-        let cx = &mut *self.cx;
-        let mut chosen = Chosen::default();
-        cx.state
-            .queues
-            .get(queue)
-            .into_iter()
-            .for_each(|it| chosen.add(it, event));
-        let is_logged = !chosen.logged.is_empty();
-        let paged = chosen.take_paged(cx, turn);
-        if paged.is_empty() {
-            cx.enqueue(None, queue, event.id, turn.storage.appended(), turn.now);
-        } else {
-            let (id, mut unit) = (MessageId(cx.new_id(turn)), Unit::new());
-            let mut routed = Routed::in_memory(
-                Message {
-                    id,
-                    ..event.clone()
-                },
-                queue,
-                true,
-            );
-            routed.logged.clear();
-            routed.paged = paged;
-            routed.records(&mut unit);
-            match is_logged {
-                true => unit.push(Record::Acknowledge {
-                    queue,
-                    message: event.id,
-                }),
-                false => drop(cx.state.take_off(queue, event.id)),
-            }
-            cx.commit(None, &unit, false, turn);
-            routed.enqueue(cx, pages, None, turn);
-            if let Some(queue) = cx.state.queues.get_mut(queue) {
-                // It has only moved into a page.
-                queue.uncount_added();
-            }
-        }
-        let is_binding = !event.body.is_empty();
-        if is_binding
-            && let Some(source) = cx.mirrors.sources.iter_mut().find(|it| it.queue == queue)
+fn stage_binding(
+    cx: &mut Context,
+    (source, via): (usize, Option<&str>),
+    (subject, is_created): (Subject, bool),
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let state = &cx.state;
+    let (action, address, queue, body) = match subject {
+        Subject::Address(id)
+            if let Some(it) = state.addresses.get(id)
+                && cx.is_mirrored_address(id) =>
         {
-            source.barrier = turn.storage.appended();
+            let action = if is_created {
+                Action::AddAddress
+            } else {
+                Action::DeleteAddress
+            };
+            (
+                action,
+                Arc::clone(&it.record.name),
+                None,
+                address_json(&it.record).to_string(),
+            )
         }
+        Subject::Queue(id)
+            if let Some(it) = state.queues.get(id)
+                && cx.is_mirrored(it) =>
+        {
+            let (action, body) = match is_created {
+                true => (
+                    Action::CreateQueue,
+                    queue_json(to_json(state, it, true, false)),
+                ),
+                false => (Action::DeleteQueue, it.name().to_string()),
+            };
+            (
+                action,
+                Arc::clone(it.address_name()),
+                Some(Arc::clone(it.name())),
+                body,
+            )
+        }
+        _ => return,
+    };
+    let mirror = &cx.mirrors.sources[source];
+    let is_taken = match is_created {
+        true => mirror.takes_creation(state, &address, via),
+        false => mirror.takes(state, &address, via),
+    };
+    if is_taken {
+        cx.spend(crate::work::BINDING);
+        let event = MirrorEvent {
+            id: cx.new_id(turn),
+            via: via.unwrap_or_default(),
+            queues: queue.as_deref().into_iter().collect(),
+            ..MirrorEvent::new(action, turn.now.wall)
+        };
+        stage_event(
+            cx,
+            source,
+            event.command(&address, Bytes::from(body)),
+            unit,
+            turn,
+        );
+    }
+}
+
+/// Announces the new addresses and queues, and passes on the staged events whose records are committed, in order.
+pub(crate) fn release_events(cx: &mut Context, pages: &mut PageStore, turn: &mut Turn<'_>) {
+    while let Some((subject, via)) = cx.mirrors.created.pop_front() {
+        for source in 0..cx.mirrors.sources.len() {
+            announce_binding(cx, (source, via.as_deref()), subject, turn);
+        }
+    }
+    while let Some(&(queue, id)) = cx.mirrors.staged.front() {
+        let of = cx.state.queues.get(queue);
+        let event = of
+            .and_then(|it| it.entry(id))
+            .map(|it| Arc::clone(&it.message));
+        if of.is_some() && event.is_none() {
+            return;
+        }
+        cx.mirrors.staged.pop_front();
+        if let Some(event) = event {
+            release_event(cx, pages, queue, &event, turn);
+        }
+    }
+}
+
+/// Makes a staged event deliverable, or moves it to a page if the mirror's queue is paging.
+fn release_event(
+    cx: &mut Context,
+    pages: &mut PageStore,
+    queue: QueueId,
+    event: &Message,
+    turn: &mut Turn<'_>,
+) {
+    let mut chosen = Chosen::default();
+    cx.state
+        .queues
+        .get(queue)
+        .into_iter()
+        .for_each(|it| chosen.add(it, event));
+    let is_logged = !chosen.logged.is_empty();
+    let paged = chosen.take_paged(cx, turn);
+    if paged.is_empty() {
+        cx.enqueue(None, queue, event.id, turn.storage.appended(), turn.now);
+    } else {
+        let (id, mut unit) = (MessageId(cx.new_id(turn)), Unit::new());
+        let mut routed = Routed::in_memory(
+            Message {
+                id,
+                ..event.clone()
+            },
+            queue,
+            true,
+        );
+        routed.logged.clear();
+        routed.paged = paged;
+        routed.records(&mut unit);
+        match is_logged {
+            true => unit.push(Record::Acknowledge {
+                queue,
+                message: event.id,
+            }),
+            false => drop(cx.state.take_off(queue, event.id)),
+        }
+        cx.commit(None, &unit, false, turn);
+        routed.enqueue(cx, pages, None, turn);
+        if let Some(queue) = cx.state.queues.get_mut(queue) {
+            // It has only moved into a page.
+            queue.uncount_added();
+        }
+    }
+    let is_binding = !event.body.is_empty();
+    if is_binding && let Some(source) = cx.mirrors.sources.iter_mut().find(|it| it.queue == queue) {
+        source.barrier = turn.storage.appended();
     }
 }

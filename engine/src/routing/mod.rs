@@ -92,7 +92,7 @@ impl RoutingState {
         self.retroactive.pop_back_if(|it| it.queue == queue);
     }
 
-    /// Whether [`retroactive::Retroactive::copy`] has work.
+    /// Whether [`retroactive::copy_retroactive`] has work.
     pub(crate) fn has_retroactive_copies(&self) -> bool {
         !self.retroactive.is_empty()
     }

@@ -23,6 +23,7 @@ use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::incident::Incident;
 use crate::notice::Notice;
 use crate::routed::{Routed, duplicate_record};
+use crate::routing::mirror::mirror_message;
 use crate::turn::Turn;
 
 impl Router<'_> {
@@ -292,9 +293,7 @@ impl Router<'_> {
         };
         count(self.cx, &hop, history.is_some(), turn);
         if self.cx.mirrors.is_on() && origin.is_mirrored() {
-            self.cx
-                .for_mirrors()
-                .mirror_message(self.pages, &hop, &mut others, turn);
+            mirror_message(self.cx, self.pages, &hop, &mut others, turn);
         }
         let mut chosen = hop.queues;
         chosen.is_moved = origin.when_full() == WhenFull::Page;

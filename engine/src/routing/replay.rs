@@ -17,6 +17,7 @@ use super::{Router, Target};
 use crate::address::full_policy::Admission;
 use crate::address::registry::Address;
 use crate::context::Context;
+use crate::context::audit_messages::audit_sent;
 use crate::failure::Failure;
 use crate::paging::PageStore;
 use crate::paging::admission::admission_of;
@@ -117,7 +118,7 @@ impl ReplayRoute {
         routed.records(&mut unit);
         router.cx.commit(None, &unit, true, turn);
         if router.cx.settings.audit.message {
-            router.cx.message_audit().sent(from, &routed.message, turn);
+            audit_sent(router.cx, from, &routed.message, turn);
         }
         routed.enqueue(router.cx, router.pages, None, turn);
         Ok(match is_queued {

@@ -66,192 +66,158 @@ impl Names {
     }
 }
 
-/// Manages the retroactive addresses. It borrows the router for one call.
-pub(crate) struct Retroactive<'r, 'a> {
-    router: &'r mut Router<'a>,
+/// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
+pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &mut Turn<'_>) {
+    let Some(address) = router.cx.state.addresses.get(id) else {
+        return;
+    };
+    let count = address.settings.retroactive_message_count;
+    let name = address.record.name.clone();
+    if count == 0 || name.starts_with(PREFIX) {
+        return;
+    }
+    let names = Names::of(&name, router.cx.settings.wildcard.delimiter);
+    let both = [RoutingType::Anycast, RoutingType::Multicast];
+    let address = router.ensure_address(None, &names.address, &both, false, turn);
+    router.own.configured.addresses.insert(address);
+    if let Some(address) = router.cx.state.addresses.get_mut(address) {
+        address.configured = true;
+    }
+    for routing in both {
+        deploy_ring(router, address, names.queue(routing), routing, count, turn);
+    }
+    let divert = DivertDeployment {
+        name: names.divert,
+        address: name,
+        forwarding: vec![names.address],
+        filter: String::new(),
+        exclusive: false,
+        routing: DivertRouting::Pass,
+        headers: Vec::new(),
+        routing_name: None,
+    };
+    router
+        .own
+        .diverts
+        .create(divert)
+        .expect("an empty filter is valid");
 }
 
-impl<'a> Router<'a> {
-    pub(crate) fn retroactive(&mut self) -> Retroactive<'_, 'a> {
-        Retroactive { router: self }
-    }
-}
-
-impl Retroactive<'_, '_> {
-    /// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
-    pub(crate) fn deploy(&mut self, id: AddressId, turn: &mut Turn<'_>) {
-        let Some(address) = self.router.cx.state.addresses.get(id) else {
-            return;
-        };
-        let count = address.settings.retroactive_message_count;
-        let name = address.record.name.clone();
-        if count == 0 || name.starts_with(PREFIX) {
-            return;
-        }
-        let names = Names::of(&name, self.router.cx.settings.wildcard.delimiter);
-        let both = [RoutingType::Anycast, RoutingType::Multicast];
-        let address = self
-            .router
-            .ensure_address(None, &names.address, &both, false, turn);
-        self.router.own.configured.addresses.insert(address);
-        if let Some(address) = self.router.cx.state.addresses.get_mut(address) {
-            address.configured = true;
-        }
-        for routing in both {
-            self.deploy_ring(address, names.queue(routing), routing, count, turn);
-        }
-        let divert = DivertDeployment {
-            name: names.divert,
-            address: name,
-            forwarding: vec![names.address],
-            filter: String::new(),
-            exclusive: false,
-            routing: DivertRouting::Pass,
-            headers: Vec::new(),
-            routing_name: None,
-        };
-        self.router
-            .own
-            .diverts
-            .create(divert)
-            .expect("an empty filter is valid");
-    }
-
-    fn deploy_ring(
-        &mut self,
-        address: AddressId,
-        name: &Arc<str>,
-        routing: RoutingType,
-        size: u64,
-        turn: &mut Turn<'_>,
-    ) {
-        let options = QueueOptionsOverrides {
-            max_consumers: Some(Some(0)),
-            ring_size: Some(Some(size)),
-            purge_on_no_consumers: Some(false),
-            ..QueueOptionsOverrides::default()
-        };
-        let id = match self
-            .router
-            .cx
-            .state
-            .queues
-            .named(name)
-            .map(|queue| queue.id())
-        {
-            Some(id) => {
-                let update = QueueUpdate {
-                    options,
-                    ..QueueUpdate::default()
-                };
-                // The queue has no consumers, so the update cannot be refused.
-                let _ = update_queue(self.router.cx, id, update, turn);
-                id
-            }
-            None => {
-                let settings = State::merged_settings_of(&self.router.cx.settings, name);
-                let new = NewQueue {
-                    name: name.clone(),
-                    address,
-                    routing,
-                    filter: "".into(),
-                    user: "".into(),
-                    options: options.resolve(&settings),
-                    durable: true,
-                    auto_created: false,
-                };
-                self.router.create_queue(None, new, turn)
-            }
-        };
-        self.router.own.configured.queues.insert(id);
-        if let Some(queue) = self.router.cx.state.queues.get_mut(id) {
-            queue.set_configured(true);
-        }
-    }
-
-    /// Starts to copy the messages of a retroactive address to a new queue.
-    pub(super) fn start_copy(&mut self, id: QueueId, turn: &mut Turn<'_>) {
-        let Some(queue) = self.router.cx.state.queues.get(id) else {
-            return;
-        };
-        let (address, name) = (queue.address_id(), queue.address_name().clone());
-        let settings = self.router.cx.state.addresses.get(address);
-        let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
-        if !keeps || name.starts_with(PREFIX) {
-            return;
-        }
-        let names = Names::of(&name, self.router.cx.settings.wildcard.delimiter);
-        let kept = self
-            .router
-            .cx
-            .state
-            .queues
-            .named(names.queue(queue.routing()));
-        let kept = kept.map_or_else(Vec::new, |kept| kept.sorted());
-        if kept.is_empty() {
-            return;
-        }
-        let messages = kept.iter().map(|(_, entry)| entry.message.clone());
-        let messages = messages.collect();
-        self.router.own.retroactive.push_back(RetroactiveCopy {
-            queue: id,
-            messages,
-        });
-        self.copy(turn);
-    }
-
-    /// Copies the next portion of retroactive messages to one queue, so that a long backlog does not stall the turn.
-    pub(crate) fn copy(&mut self, turn: &mut Turn<'_>) {
-        let Some(mut kept) = self.router.own.retroactive.pop_front() else {
-            return;
-        };
-        let portion = kept.messages.len().min(PORTION);
-        for message in kept.messages.drain(..portion) {
-            let Some(queue) = self.router.cx.state.queues.get(kept.queue) else {
-                return;
+fn deploy_ring(
+    router: &mut Router<'_>,
+    address: AddressId,
+    name: &Arc<str>,
+    routing: RoutingType,
+    size: u64,
+    turn: &mut Turn<'_>,
+) {
+    let options = QueueOptionsOverrides {
+        max_consumers: Some(Some(0)),
+        ring_size: Some(Some(size)),
+        purge_on_no_consumers: Some(false),
+        ..QueueOptionsOverrides::default()
+    };
+    let id = match router.cx.state.queues.named(name).map(|queue| queue.id()) {
+        Some(id) => {
+            let update = QueueUpdate {
+                options,
+                ..QueueUpdate::default()
             };
-            let (address, message) = (queue.address_id(), as_sent(&message, queue.address_name()));
-            if !queue.accepts(&message, || None) {
-                continue;
-            }
-            let queue = Some(kept.queue);
-            let routed = self.router.route(
-                message.into(),
-                Arrival::of(Target { address, queue }, Origin::Broker),
-                turn,
-            );
-            let mut unit = Unit::new();
-            routed.records(&mut unit);
-            self.router.cx.commit(None, &unit, false, turn);
-            routed.enqueue(self.router.cx, self.router.pages, None, turn);
+            // The queue has no consumers, so the update cannot be refused.
+            let _ = update_queue(router.cx, id, update, turn);
+            id
         }
-        if !kept.messages.is_empty() {
-            self.router.own.retroactive.push_back(kept);
+        None => {
+            let settings = State::merged_settings_of(&router.cx.settings, name);
+            let new = NewQueue {
+                name: name.clone(),
+                address,
+                routing,
+                filter: "".into(),
+                user: "".into(),
+                options: options.resolve(&settings),
+                durable: true,
+                auto_created: false,
+            };
+            router.create_queue(None, new, turn)
+        }
+    };
+    router.own.configured.queues.insert(id);
+    if let Some(queue) = router.cx.state.queues.get_mut(id) {
+        queue.set_configured(true);
+    }
+}
+
+/// Starts to copy the messages of a retroactive address to a new queue.
+pub(super) fn start_copy(router: &mut Router<'_>, id: QueueId, turn: &mut Turn<'_>) {
+    let Some(queue) = router.cx.state.queues.get(id) else {
+        return;
+    };
+    let (address, name) = (queue.address_id(), queue.address_name().clone());
+    let settings = router.cx.state.addresses.get(address);
+    let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
+    if !keeps || name.starts_with(PREFIX) {
+        return;
+    }
+    let names = Names::of(&name, router.cx.settings.wildcard.delimiter);
+    let kept = router.cx.state.queues.named(names.queue(queue.routing()));
+    let kept = kept.map_or_else(Vec::new, |kept| kept.sorted());
+    if kept.is_empty() {
+        return;
+    }
+    let messages = kept.iter().map(|(_, entry)| entry.message.clone());
+    let messages = messages.collect();
+    router.own.retroactive.push_back(RetroactiveCopy {
+        queue: id,
+        messages,
+    });
+    copy_retroactive(router, turn);
+}
+
+/// Copies the next portion of retroactive messages to one queue, so that a long backlog does not stall the turn.
+pub(crate) fn copy_retroactive(router: &mut Router<'_>, turn: &mut Turn<'_>) {
+    let Some(mut kept) = router.own.retroactive.pop_front() else {
+        return;
+    };
+    let portion = kept.messages.len().min(PORTION);
+    for message in kept.messages.drain(..portion) {
+        let Some(queue) = router.cx.state.queues.get(kept.queue) else {
+            return;
+        };
+        let (address, message) = (queue.address_id(), as_sent(&message, queue.address_name()));
+        if !queue.accepts(&message, || None) {
+            continue;
+        }
+        let queue = Some(kept.queue);
+        let routed = router.route(
+            message.into(),
+            Arrival::of(Target { address, queue }, Origin::Broker),
+            turn,
+        );
+        let mut unit = Unit::new();
+        routed.records(&mut unit);
+        router.cx.commit(None, &unit, false, turn);
+        routed.enqueue(router.cx, router.pages, None, turn);
+    }
+    if !kept.messages.is_empty() {
+        router.own.retroactive.push_back(kept);
+    }
+}
+
+/// Deletes the internal resources of a deleted retroactive address.
+pub(super) fn undeploy_retroactive(router: &mut Router<'_>, address: &str, turn: &mut Turn<'_>) {
+    let names = Names::of(address, router.cx.settings.wildcard.delimiter);
+    if !router.own.diverts.destroy(&names.divert) {
+        return;
+    }
+    for queue in [names.anycast, names.multicast] {
+        if let Some(id) = router.cx.state.queues.named(&queue).map(|queue| queue.id()) {
+            router.delete_queue(None, id, turn);
         }
     }
-
-    /// Deletes the internal resources of a deleted retroactive address.
-    pub(super) fn undeploy(&mut self, address: &str, turn: &mut Turn<'_>) {
-        let names = Names::of(address, self.router.cx.settings.wildcard.delimiter);
-        if !self.router.own.diverts.destroy(&names.divert) {
-            return;
-        }
-        for queue in [names.anycast, names.multicast] {
-            if let Some(id) = self
-                .router
-                .cx
-                .state
-                .queues
-                .named(&queue)
-                .map(|queue| queue.id())
-            {
-                self.router.delete_queue(None, id, turn);
-            }
-        }
-        if let Some(id) = self.router.cx.state.addresses.id(&names.address) {
-            let removed = Record::AddressRemoved(id);
-            self.router.cx.commit(None, &[removed], false, turn);
-        }
+    if let Some(id) = router.cx.state.addresses.id(&names.address) {
+        let removed = Record::AddressRemoved(id);
+        router.cx.commit(None, &[removed], false, turn);
     }
 }
 

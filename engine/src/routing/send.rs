@@ -16,6 +16,7 @@ use super::stamp::stamp;
 use super::{Router, Target};
 use crate::address::full_policy::Verdict;
 use crate::context::Context;
+use crate::context::audit_messages::audit_sent;
 use crate::flow_control::FlowControl;
 use crate::incident::Incident;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
@@ -195,7 +196,7 @@ impl Router<'_> {
         let sync = self.cx.settings.sync_non_transactional;
         self.cx.commit(Some(from), &unit, sync, turn);
         if self.cx.settings.audit.message {
-            self.cx.message_audit().sent(from, &routed.message, turn);
+            audit_sent(self.cx, from, &routed.message, turn);
         }
         if is_fan_out {
             self.own

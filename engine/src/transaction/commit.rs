@@ -16,6 +16,7 @@ use crate::address::full_policy::Verdict;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 use crate::context::audit_messages::TransactionStep;
+use crate::context::audit_messages::audit_operation;
 use crate::delivery::settle::{consumer_queue, settle_in_rolled_back_branch, take_deliveries};
 use crate::flow_control::FlowControl;
 use crate::notice::Notice;
@@ -96,10 +97,7 @@ impl Transactions {
         open.operations.push(Operation::Send(send));
         if let Some(audited) = audited {
             let step = TransactionStep::Added(transaction);
-            router
-                .cx
-                .message_audit()
-                .operation(from, &audited, step, turn);
+            audit_operation(router.cx, from, &audited, step, turn);
         }
         if let Some(large) = body {
             router.cx.state.large.acquire(large.id);
@@ -141,10 +139,7 @@ impl Transactions {
         };
         if router.cx.settings.audit.message {
             let step = TransactionStep::Added(transaction);
-            router
-                .cx
-                .message_audit()
-                .operation(from, &operation, step, turn);
+            audit_operation(router.cx, from, &operation, step, turn);
         }
         self.reserve_operation(router.cx, from, transaction, 0)?
             .operations
@@ -237,10 +232,7 @@ impl Transactions {
                 if router.cx.settings.audit.message {
                     for operation in &transaction.operations {
                         let step = TransactionStep::RolledBack(id);
-                        router
-                            .cx
-                            .message_audit()
-                            .operation(from, operation, step, turn);
+                        audit_operation(router.cx, from, operation, step, turn);
                     }
                 }
                 undo_operations(router, Some(from), transaction.operations, turn);

@@ -11,6 +11,8 @@ use hind_model::id::{ConnectionId, QueueId, SessionId};
 use hind_model::ordered::OrderedSet;
 
 use super::keep;
+use crate::context::audit_messages::audit_acknowledged;
+use crate::context::audit_messages::audit_sent;
 use crate::context::unfinished::{SettlementKind, Settlements};
 use crate::delivery::settle::settle_messages;
 use crate::fate::Fate;
@@ -117,7 +119,7 @@ pub(super) fn apply_operations(
                 let one = router.route(send.message, arrival, turn);
                 one.records(&mut unit);
                 if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    router.cx.message_audit().sent(from, &one.message, turn);
+                    audit_sent(router.cx, from, &one.message, turn);
                 }
                 routed.push(one);
             }
@@ -127,10 +129,7 @@ pub(super) fn apply_operations(
                 outcome: Outcome::Accepted,
             } => {
                 if let Some(from) = from.filter(|_| router.cx.settings.audit.message) {
-                    router
-                        .cx
-                        .message_audit()
-                        .acknowledged(from, queue, &messages, turn);
+                    audit_acknowledged(router.cx, from, queue, &messages, turn);
                 }
                 let fate = Fate::Acknowledged;
                 for message in messages {
