@@ -36,6 +36,7 @@ mod connection;
 mod deferred;
 mod disk;
 mod dispatch;
+mod facts;
 mod jobs;
 mod mirror;
 mod mqtt;
@@ -58,6 +59,8 @@ use hind_model::site::SiteCommand;
 use hind_model::site::mirror::is_mirror_queue;
 use hind_model::terminus::TerminusCommand;
 
+use crate::bindings::delete_address::AddressDeletions;
+use crate::bindings::temporary::delete_temporary_addresses;
 use crate::bridge::Bridges;
 use crate::cluster::Cluster;
 use crate::consumer_key::ConsumerKey;
@@ -83,7 +86,6 @@ use crate::queue_operation::Purges;
 use crate::roaming::Roaming;
 use crate::routing::RoutingState;
 use crate::routing::cluster::members::restore_members;
-use crate::routing::delete_address::AddressDeletions;
 use crate::routing::deploy::Deployment;
 use crate::scale_down::ScaleDowns;
 use crate::session::Session;
@@ -249,15 +251,17 @@ impl Engine {
         let cx = &mut self.cx;
         restart_client_sessions(cx, turn);
         self.consumers.resume_copies(&cx.state);
-        router!(self).delete_temporary_addresses(turn);
+        delete_temporary_addresses(&mut self.cx, turn);
         self.cx.settings = self.cx.state.settings();
         restore_members(&mut router!(self), turn);
         self.roaming.restore(&mut router!(self), turn);
         self.cluster.start_grouping(&mut self.cx, turn);
         self.deployment.deploy_all(&mut router!(self), turn);
+        self.publish_facts(turn);
         self.transactions.large_commits.resume(&mut self.cx, true);
         self.bridges.start(&mut router!(self), turn);
         self.deploy_bridges(turn);
+        self.publish_facts(turn);
         self.scans.start(&self.cx.settings, turn.now.monotonic);
         let facts = &self.cx.settings.management;
         self.management.sampler.start(facts, turn.now.monotonic);
@@ -278,6 +282,7 @@ impl Engine {
         if self.cx.settings.address_settings.has_history() {
             resolve_alias(&self.cx, &mut command);
         }
+        self.publish_facts(turn);
         let before = self.cx.state.work.done();
         self.cx.spend(1);
         self.cx.mirrors.holds.unclaimed = None;
@@ -289,6 +294,7 @@ impl Engine {
         } else if let Some(command) = self.await_group(from, command, turn) {
             self.dispatch_command(from, command, turn);
         }
+        self.publish_facts(turn);
         let work = &self.cx.state.work;
         let excess = (work.done() - before).saturating_sub(work.budget());
         if excess > 0 {

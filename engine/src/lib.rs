@@ -5,6 +5,7 @@
 mod additions;
 pub mod address;
 pub mod audit;
+mod bindings;
 mod body_references;
 mod bridge;
 mod capacity;

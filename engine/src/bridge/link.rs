@@ -384,7 +384,7 @@ impl Bridge {
             self.last_connection = Some(from);
         }
         if matches!(self.target, Target::Site(_)) {
-            cx.sites.dialled.insert(from);
+            cx.dialled.insert(from);
         }
         if self.control == Control::Paused {
             self.order(cx, Order::Pause(true), turn);

@@ -113,7 +113,11 @@ impl Cluster {
         });
         let local = local.map(|it| {
             (
-                (self.precedence_of(it), !it.consumers().is_empty(), 2),
+                (
+                    self.precedence_of(it.record()),
+                    !it.consumers().is_empty(),
+                    2,
+                ),
                 it.id(),
             )
         });

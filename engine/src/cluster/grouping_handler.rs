@@ -427,11 +427,10 @@ impl Cluster {
         Some(name)
     }
 
-    /// Notes that a local queue is about to be deleted.
-    pub(crate) fn note_deleted_local_queue(&mut self, cx: &Context, id: QueueId) {
-        let has_groups = self.grouping.assignments.count() > 0;
-        if let Some(queue) = cx.state.queues.get(id).filter(|_| has_groups) {
-            self.note_deleted_queue(&cluster_name(cx, queue));
+    /// Notes that the local queue of this name was deleted.
+    pub(crate) fn note_deleted_local_queue(&mut self, cx: &Context, name: &str) {
+        if self.grouping.assignments.count() > 0 {
+            self.note_deleted_queue(&cluster_name(cx, name));
         }
     }
 

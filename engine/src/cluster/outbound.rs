@@ -18,11 +18,12 @@ use smallvec::SmallVec;
 use super::Cluster;
 use super::feed::{Feed, ListPosition};
 use super::notification::{
-    Announcement, BINDING_ADDED, BINDING_REMOVED, BINDING_UPDATED, CONSUMER_CREATED, Lifetime,
-    MOVES_SESSIONS, RESET, RESET_COMPLETE, TYPE,
+    Announcement, BINDING_ADDED, BINDING_REMOVED, CONSUMER_CREATED, Lifetime, MOVES_SESSIONS,
+    RESET, RESET_COMPLETE, TYPE,
 };
 use super::precedence::{STAGING, allows_moves};
 use crate::context::Context;
+use crate::context::facts::{Binding, Subscriber};
 pub(crate) use crate::context::own_address::is_announced;
 use crate::paging::PageStore;
 use crate::queue::Queue;
@@ -52,55 +53,41 @@ pub(crate) fn routing_name(queue: &Queue) -> &Arc<str> {
 }
 
 /// The name of a local queue in the cluster.
-pub(crate) fn cluster_name(cx: &Context, queue: &Queue) -> Arc<str> {
-    [&**queue.name(), &*cx.node_id].concat().into()
+pub(crate) fn cluster_name(cx: &Context, queue: &str) -> Arc<str> {
+    [queue, &*cx.node_id].concat().into()
 }
 
 impl Cluster {
     /// What the members are told of a local queue; `None` if it is not shared, or there is no feed.
-    pub(crate) fn announcement_of(&self, cx: &Context, id: QueueId) -> Option<Announcement> {
-        if self.feeds.is_empty() {
+    fn announcement_of(&self, cx: &Context, queue: &Binding) -> Option<Announcement> {
+        let record = &queue.record;
+        if self.feeds.is_empty()
+            || record.name.starts_with(STAGING)
+            || !is_announced(&cx.settings, &queue.address)
+        {
             return None;
         }
-        let queue = cx
-            .state
-            .queues
-            .get(id)
-            .filter(|it| !it.name().starts_with(STAGING));
-        let queue = queue.filter(|queue| is_announced(&cx.settings, queue.address_name()))?;
-        let lifetime = match cx.state.addresses.get(queue.address_id())?.record.temporary {
-            _ if queue.is_durable() => Lifetime::Durable,
+        let lifetime = match queue.has_temporary_address {
+            _ if queue.is_durable => Lifetime::Durable,
             true => Lifetime::Temporary,
             false => Lifetime::NonDurable,
         };
         Some(Announcement {
-            address: queue.address_name().clone(),
-            cluster_name: cluster_name(cx, queue),
-            routing_name: routing_name(queue).clone(),
-            filter: queue.record().filter.clone(),
-            id: id.0,
+            address: queue.address.clone(),
+            cluster_name: cluster_name(cx, &record.name),
+            routing_name: queue.routing_name().clone(),
+            filter: record.filter.clone(),
+            id: record.id.0,
             distance: 0,
-            routing: Some(queue.routing()),
+            routing: Some(record.routing),
             lifetime: Some(lifetime),
-            precedence: self.precedence_of(queue),
-            is_dropping: (self.dropping.get(&queue.address_id()))
-                .is_some_and(|it| it.contains(&id)),
+            precedence: self.precedence_of(record),
+            is_dropping: (self.dropping.get(&record.address))
+                .is_some_and(|it| it.contains(&record.id)),
         })
     }
 
-    /// Tells the members that the filter, routing type or durability of a local queue may have changed.
-    pub(crate) fn announce_update(
-        &mut self,
-        cx: &mut Context,
-        pages: &mut PageStore,
-        id: QueueId,
-        turn: &mut Turn<'_>,
-    ) {
-        self.note_local_change(id, false);
-        self.announce_queue(cx, pages, id, BINDING_UPDATED, turn);
-    }
-
-    /// Tells the members that a local queue was added or updated.
+    /// Tells the members of the present state of a local queue.
     pub(crate) fn announce_queue(
         &mut self,
         cx: &mut Context,
@@ -109,56 +96,51 @@ impl Cluster {
         kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(announced) = self.announcement_of(cx, id) {
-            let to = self.followers(ListPosition::Local(id), 0);
+        if let Some(queue) = Binding::of(&cx.state, id) {
+            self.announce_binding(cx, pages, &queue, kind, turn);
+        }
+    }
+
+    pub(crate) fn announce_binding(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        queue: &Binding,
+        kind: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(announced) = self.announcement_of(cx, queue) {
+            let to = self.followers(ListPosition::Local(queue.record.id), 0);
             self.send_to_feeds(cx, pages, &to, kind, announced.binding_properties(), turn);
         }
     }
 
     /// Tells the members that a local queue was deleted, after the record of that: they must not stop routing to a queue that
-    /// returns after a crash. `announced` is from before the deletion.
+    /// returns after a crash.
     pub(crate) fn announce_removal(
         &mut self,
         cx: &mut Context,
         pages: &mut PageStore,
-        id: QueueId,
-        announced: Option<Announcement>,
+        queue: &Binding,
         turn: &mut Turn<'_>,
     ) {
-        self.feeds.retain(|feed| feed.queue != id);
-        if let Some(announced) = announced {
-            let to = self.followers(ListPosition::Local(id), 0);
-            self.send_to_feeds(
-                cx,
-                pages,
-                &to,
-                BINDING_REMOVED,
-                announced.binding_properties(),
-                turn,
-            );
-        }
+        self.feeds.retain(|feed| feed.queue != queue.record.id);
+        self.announce_binding(cx, pages, queue, BINDING_REMOVED, turn);
     }
 
-    /// Tells the members that a consumer of a local queue was created or closed. `selector` is empty for none.
+    /// Tells the members that a consumer of a local queue was created or closed.
     pub(crate) fn announce_consumer(
         &mut self,
         cx: &mut Context,
         pages: &mut PageStore,
-        queue: QueueId,
+        consumer: &Subscriber,
         kind: &str,
-        selector: &str,
         turn: &mut Turn<'_>,
     ) {
-        if let Some(announced) = self.announcement_of(cx, queue) {
-            let to = self.followers(ListPosition::Local(queue), 0);
-            self.send_to_feeds(
-                cx,
-                pages,
-                &to,
-                kind,
-                announced.consumer_properties(selector),
-                turn,
-            );
+        if let Some(announced) = self.announcement_of(cx, &consumer.queue) {
+            let to = self.followers(ListPosition::Local(consumer.queue.record.id), 0);
+            let properties = announced.consumer_properties(&consumer.announced_selector);
+            self.send_to_feeds(cx, pages, &to, kind, properties, turn);
         }
     }
 
@@ -273,7 +255,7 @@ impl Cluster {
     ) -> Option<(Announcement, Vec<Arc<str>>)> {
         match position {
             ListPosition::Local(id) => {
-                let announced = self.announcement_of(cx, id)?;
+                let announced = self.announcement_of(cx, &*Binding::of(&cx.state, id)?)?;
                 let consumers = cx.state.queues.get(id)?.consumers().iter();
                 // As in Artemis, a bridge is not announced.
                 let consumers = consumers.filter(|(key, _)| !cx.is_outgoing(key.0));

@@ -13,9 +13,9 @@ use super::Cluster;
 use super::binding::RemoteBinding;
 use super::outbound::is_announced;
 use super::retained::is_within;
-use crate::queue::Queue;
 use crate::settings::ClusteredSettings;
 use crate::state::State;
+use crate::storage::record::QueueRecord;
 
 /// The start of the name of a staging queue, which holds the new messages of an arriving session behind its older ones.
 pub(crate) const STAGING: &str = "$.hind.internal.staging.";
@@ -59,12 +59,8 @@ impl Cluster {
             && self.members.values().all(|it| it.moves_sessions)
     }
 
-    pub(crate) fn precedence_of(&self, queue: &Queue) -> i64 {
-        self.mqtt
-            .precedences
-            .get(queue.name())
-            .copied()
-            .unwrap_or(0)
+    pub(crate) fn precedence_of(&self, queue: &QueueRecord) -> i64 {
+        self.mqtt.precedences.get(&queue.name).copied().unwrap_or(0)
     }
 
     /// A node that went down while a session arrived must not draw the messages from the queue that the client uses by now.
@@ -86,7 +82,7 @@ impl Cluster {
             .queues
             .named(name)
             .filter(|it| it.address_name() == address);
-        let local = local.map(|it| (self.precedence_of(it), true, it.id()));
+        let local = local.map(|it| (self.precedence_of(it.record()), true, it.id()));
         let remote = self
             .bindings
             .namesakes(address, name)

@@ -10,12 +10,10 @@ use hind_model::security::permissions::Permission;
 
 use super::Context;
 use crate::consumer_key::ConsumerKey;
+use crate::context::Fact;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::session::Session;
-
-/// The maximum number of denied permissions that one turn reports.
-const DENIED_MAX: usize = 1_000;
 
 /// How many security checks of one kind have succeeded and failed. Both stay 0 while security is disabled.
 #[derive(Debug, Default)]
@@ -56,13 +54,14 @@ impl Context {
             .then_some(address.record.id)
     }
 
-    /// Records a denied permission, to be audited and notified at the end of the turn.
+    /// Notes a denied permission, to be audited and notified.
     pub(crate) fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
-        let is_reported = self.settings.audit.base || self.notification_address().is_some();
-        if self.denied.len() < DENIED_MAX && is_reported {
-            let address = split_fqqn(name).0.into();
-            self.denied.push((user, permission, address));
-        }
+        let address = split_fqqn(name).0.into();
+        self.note(Fact::Denied {
+            user,
+            permission,
+            address,
+        });
     }
 
     /// The queue of a consumer.

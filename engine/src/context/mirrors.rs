@@ -13,10 +13,10 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 use hind_model::time::Instant;
 
 use super::Context;
+use super::facts::Subject;
 use super::mirror_spans::Spans;
 use super::mirror_sync::Holds;
 use super::own_address::is_announced;
-use super::site_watch::Subject;
 use crate::fate::{Counter, Fate};
 use crate::queue::Queue;
 use crate::state::State;

@@ -7,6 +7,7 @@ pub(crate) mod audit_messages;
 pub(crate) mod callers;
 mod clients;
 pub(crate) mod denials;
+pub(crate) mod facts;
 mod memory;
 pub(crate) mod mirror_spans;
 pub(crate) mod mirror_sync;
@@ -15,7 +16,7 @@ pub(crate) mod outgoing;
 pub(crate) mod own_address;
 pub(crate) mod plugin_log;
 mod schedule;
-pub(crate) mod site_watch;
+
 pub(crate) mod unfinished;
 
 use std::collections::VecDeque;
@@ -26,7 +27,6 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, SettingId, Ticket};
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::random::Random;
-use hind_model::security::permissions::Permission;
 use hind_model::settings::Plugins;
 use hind_model::time::Now;
 
@@ -45,9 +45,9 @@ use crate::turn::Turn;
 use callers::Callers;
 use clients::Checks;
 use denials::Denials;
+use facts::{Fact, Facts, Subject};
 use mirrors::MirrorWatch;
 use outgoing::Forwarded;
-use site_watch::SiteWatch;
 use unfinished::{Settlements, Waiting};
 
 /// The number of ids that one journal record reserves.
@@ -70,7 +70,8 @@ pub(crate) struct Context {
     pub clients: IndexedMap<ConnectionId, Box<Client>>,
     /// The connections in `clients` that this broker has made, each with the counts of its closed consumers.
     pub outgoing: OrderedMap<ConnectionId, Forwarded>,
-    pub sites: SiteWatch,
+    pub dialled: OrderedSet<ConnectionId>,
+    pub facts: Facts,
     pub mirrors: MirrorWatch,
     /// The callers of management queries, which have no connection.
     pub callers: Callers,
@@ -90,8 +91,6 @@ pub(crate) struct Context {
     pub expired: VecDeque<(QueueId, MessageId)>,
     /// For each queue of an arriving MQTT session, the queue that takes its new messages meanwhile.
     pub staging: OrderedMap<QueueId, QueueId>,
-    /// Denied permissions that are still to be notified: user, permission and address.
-    pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
     /// Logins: each session that opens, and each rejected client.
     pub authentications: Checks,
     /// Permission checks.
@@ -136,7 +135,8 @@ impl Context {
             gate: Gate::default(),
             clients: IndexedMap::default(),
             outgoing: OrderedMap::new(),
-            sites: SiteWatch::default(),
+            dialled: OrderedSet::new(),
+            facts: Facts::default(),
             mirrors: MirrorWatch::default(),
             callers: Callers::default(),
             blocks: Blocks::default(),
@@ -148,7 +148,7 @@ impl Context {
             to_depage: OrderedSet::new(),
             expired: VecDeque::new(),
             staging: OrderedMap::new(),
-            denied: Vec::new(),
+
             denials: Denials::default(),
             authentications: Checks::default(),
             authorizations: Checks::default(),
@@ -222,6 +222,22 @@ impl Context {
     /// The record that stores a row, and replaces any with its key.
     pub(crate) fn row_record(&mut self, row: Row, time: u64, turn: &mut Turn<'_>) -> Record {
         Record::ClusterEntry(ClusterEntry::new(SettingId(self.new_id(turn)), time, row))
+    }
+
+    /// Appends a fact, which the engine passes on after the present command or task.
+    pub(crate) fn note(&mut self, fact: Fact) {
+        match &fact {
+            Fact::AddressPut {
+                record,
+                before: None,
+                ..
+            } => self.mirrors.note_created(Subject::Address(record.id)),
+            Fact::QueueCreated { queue, .. } => {
+                self.mirrors.note_created(Subject::Queue(queue.record.id))
+            }
+            _ => {}
+        }
+        self.facts.push(fact);
     }
 
     /// An upper bound of all message ids so far.

@@ -44,7 +44,7 @@ impl Context {
 
     /// Whether it is outgoing, and not to another site. The consumers of such a connection are not announced.
     pub(crate) fn is_core_bridge(&self, id: ConnectionId) -> bool {
-        self.is_outgoing(id) && !self.sites.dialled.contains(&id)
+        self.is_outgoing(id) && !self.dialled.contains(&id)
     }
 
     fn role_of(&self, id: ConnectionId, session: SessionId) -> Option<PeerRole> {
@@ -53,12 +53,12 @@ impl Context {
 
     /// Whether the session belongs to an AMQP federation, or to a connection that this broker has made to another site.
     pub(crate) fn is_site(&self, id: ConnectionId, session: SessionId) -> bool {
-        self.sites.dialled.contains(&id) || self.role_of(id, session) == Some(PeerRole::Federation)
+        self.dialled.contains(&id) || self.role_of(id, session) == Some(PeerRole::Federation)
     }
 
     /// Whether the session consumes for another site, whichever side has made the connection.
     pub(crate) fn serves_site(&self, id: ConnectionId, session: SessionId) -> bool {
-        self.sites.dialled.contains(&id)
+        self.dialled.contains(&id)
             || self
                 .role_of(id, session)
                 .is_some_and(|it| it != PeerRole::Cluster)

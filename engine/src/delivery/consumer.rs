@@ -12,8 +12,11 @@ use super::Consumers;
 use super::mqtt_subscription::{admit_subscription, lacks_client_session, store_subscription};
 use super::settle::settle_messages;
 use super::source::{filter_for, find_source};
+use crate::bindings::delete_queue;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::facts::Fact;
+use crate::context::facts::Subscriber;
 use crate::context::plugin_log::Change;
 use crate::gate::Held;
 use crate::paging::non_destructive::restart_depaging;
@@ -234,13 +237,16 @@ impl Consumers {
         if is_stream {
             return Ok(queue_id);
         }
-        if !router.cx.is_core_bridge(from) {
-            router.notify_of_consumer((from, id), queue_id, None, turn);
-        }
+        let (key, state) = ((from, id), &router.cx.state);
+        let consumer = state
+            .queues
+            .get(queue_id)
+            .and_then(|it| it.consumers().get(&key));
+        let announced = consumer.filter(|_| !router.cx.is_core_bridge(from));
+        let announced = announced.and_then(|it| Subscriber::of(state, queue_id, it));
         router
-            .own
-            .advisories
-            .replay(router.cx, router.pages, queue_id, turn);
+            .cx
+            .note(Fact::ConsumerOpened(key, queue_id, announced));
         Ok(queue_id)
     }
 }
@@ -294,26 +300,23 @@ pub(crate) fn close_consumer(
     router
         .cx
         .log_consumer(key, queue_id, Change::Closed { failed }, turn);
-    router
-        .own
-        .advisories
-        .advise_of_closed_consumer(router.cx, router.pages, key, turn);
-    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+    let queue = router.cx.state.queues.get_mut(queue_id);
+    let closed = queue.and_then(|it| Some((it.close_consumer(key)?, it.is_stream())));
+    let announced = closed
+        .as_ref()
+        .filter(|(_, is_stream)| !is_stream && !router.cx.is_core_bridge(key.0));
+    let announced = announced.and_then(|(it, _)| Subscriber::of(&router.cx.state, queue_id, it));
+    router.cx.note(Fact::ConsumerClosed(key, announced));
+    let Some((mut consumer, is_stream)) = closed else {
         return;
     };
-    let Some(mut consumer) = queue.close_consumer(key) else {
-        return;
-    };
-    let is_stream = queue.is_stream();
     let is_bridge = router.cx.count_forwarded(key.0, &consumer);
     let unsettled = consumer.unsettled.drain();
     if is_stream && consumer.client_session.is_some() {
         // Its packets in flight would otherwise count as acknowledgements in a transaction.
-        return router.delete_queue(Some(key.0), queue_id, turn);
+        return delete_queue(router.cx, Some(key.0), queue_id, turn);
     }
-    if !is_stream && !router.cx.is_core_bridge(key.0) {
-        router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
-    }
+
     let outcome = if failed && !is_bridge && !router.cx.serves_site(key.0, consumer.session) {
         Outcome::Failed
     } else {
@@ -355,7 +358,7 @@ pub(crate) fn leave_queue(
     }
     let shared = router.cx.state.client_sessions.sharing(&name);
     if last && temporary && shared == 0 || has_ended {
-        router.delete_queue(from, queue_id, turn);
+        delete_queue(router.cx, from, queue_id, turn);
         return;
     }
     let unsettled = queue.taken_of(unsettled, outcome);

@@ -8,6 +8,7 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
 
 use crate::context::Context;
+use crate::context::facts::Fact;
 use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::Turn;
@@ -120,9 +121,7 @@ pub(crate) fn make_queue_durable(
     }
     router.own.fan_outs.rematch(id);
     router.cx.commit(Some(from), &[record], true, turn);
-    router
-        .cluster
-        .announce_update(router.cx, router.pages, id, turn);
+    router.cx.note(Fact::QueueChanged(id));
 }
 
 pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {

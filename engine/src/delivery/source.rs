@@ -14,9 +14,11 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::no_local;
 
 use super::mqtt_subscription::make_queue_durable;
+use crate::bindings::auto_create_queue;
+use crate::bindings::create_queue;
+use crate::bindings::{NewQueue, check_queue_limit};
 use crate::context::Context;
 use crate::routing::Router;
-use crate::routing::bindings::{NewQueue, check_queue_limit};
 use crate::routing::target::mqtt_routing;
 use crate::turn::Turn;
 
@@ -160,7 +162,8 @@ fn anycast_source(
     if let Some(existing) = existing {
         return Ok(existing);
     }
-    router.auto_create_queue(
+    auto_create_queue(
+        router.cx,
         from,
         open.session,
         name,
@@ -230,7 +233,7 @@ fn subscription_queue(
         durable,
         auto_created: false,
     };
-    let id = router.create_queue(Some(from), new, turn);
+    let id = create_queue(router.cx, Some(from), new, turn);
     if !durable && let Some(queue) = router.cx.state.queues.get_mut(id) {
         queue.end_with_last_consumer();
     }

@@ -11,6 +11,7 @@ use hind_model::xa::XaError;
 
 use super::Engine;
 use crate::address::divert::Diverts;
+use crate::context::facts::Fact;
 use crate::management::connection_router::RouterReport;
 use crate::management::facts::{Backup, LockState, NodeRequest};
 use crate::management::host::{HostAnswer, HostState};
@@ -189,6 +190,7 @@ impl Engine {
         );
         self.cx.skip_ids_of_peer(turn.now.wall);
         target.merge_item(&mut router!(self), item, body, turn);
+        self.publish_facts(turn);
         if is_branch {
             let commits = &mut self.transactions.large_commits;
             commits.resume(&mut self.cx, false);
@@ -245,8 +247,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         update_queue(&mut self.cx, id, update, turn)?;
-        self.cluster
-            .announce_update(&mut self.cx, &mut self.pages, id, turn);
+        self.cx.note(Fact::QueueChanged(id));
         Ok(())
     }
 

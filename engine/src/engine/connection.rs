@@ -7,6 +7,7 @@ use hind_model::event::Event;
 use hind_model::id::{ConnectionId, SessionId};
 
 use super::Engine;
+use crate::bindings::temporary::delete_temporary;
 use crate::context::mirror_sync::forget_hold;
 use crate::context::plugin_log::Change;
 use crate::delivery::consumer::close_consumer;
@@ -113,7 +114,7 @@ impl Engine {
         }
         self.large.abort_uploads(&mut self.cx, client, None, turn);
         close_downloads(&mut self.cx, client);
-        router!(self).delete_temporary(client, turn)
+        delete_temporary(&mut self.cx, client, turn)
     }
 
     fn begin_release(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
@@ -149,6 +150,7 @@ impl Engine {
         if !self.cx.clients.contains_key(client) {
             return;
         }
+        self.publish_facts(turn);
         self.routing.advisories.advise_of_disconnection(
             &mut self.cx,
             &mut self.pages,

@@ -180,11 +180,7 @@ const JOBS: &[Job] = &[
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.deletions.is_busy()),
         deadline: |engine, now| at_once(engine.deletions.is_busy(), now),
-        run: |engine, turn| {
-            engine
-                .deletions
-                .continue_deletion(&mut router!(engine), turn)
-        },
+        run: |engine, turn| engine.deletions.continue_deletion(&mut engine.cx, turn),
     },
     // A reload, or a changed address setting.
     Job {
@@ -317,12 +313,6 @@ const JOBS: &[Job] = &[
                 .share_mqtt(&mut engine.cx, &mut engine.pages, turn)
         },
     },
-    // Notifications of denied permissions.
-    Job {
-        trigger: Trigger::EndOfTurn(|engine| !engine.cx.denied.is_empty()),
-        deadline: |_, _| None,
-        run: |engine, turn| router!(engine).notify_of_denied(turn),
-    },
     // Purges.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.purges.is_busy()),
@@ -362,7 +352,7 @@ const JOBS: &[Job] = &[
     // The links to other sites.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.sites.is_in_use()),
-        deadline: |engine, now| engine.sites.deadline(&engine.cx, now),
+        deadline: |engine, now| engine.sites.deadline(now),
         run: |engine, turn| engine.sites.review(&mut router!(engine), turn),
     },
     // Stream consumers.
@@ -580,6 +570,7 @@ impl Engine {
             return;
         }
         self.cx.denials.set_time(turn.now.wall);
+        self.publish_facts(turn);
         for_each_job!(PLACE, JOB => {
             if matches!(JOB.trigger, Trigger::EndOfTurn(has_work) if has_work(self)) {
                 self.run_job(PLACE, turn);
@@ -594,7 +585,10 @@ impl Engine {
         let is_due = |at: Instant| at <= turn.now.monotonic;
         let is_spent = self.usage.0[place] >= self.cx.state.work.budget();
         if !(is_spent && (job.deadline)(self, turn.now).is_some_and(is_due)) {
-            self.metered(place, |engine| (job.run)(engine, turn));
+            self.metered(place, |engine| {
+                (job.run)(engine, turn);
+                engine.publish_facts(turn);
+            });
         }
     }
 

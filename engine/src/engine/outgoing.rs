@@ -83,7 +83,7 @@ impl Engine {
                 if let Some(node) = established
                     && let Some(connection) = self.bridges.site_of(from)
                 {
-                    self.sites.established(&mut self.cx, from, connection, node);
+                    self.sites.established(from, connection, node);
                 }
             }
         }

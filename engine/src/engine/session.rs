@@ -30,7 +30,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         session.since = turn.now.wall;
-        if self.cx.sites.dialled.contains(&from) {
+        if self.cx.dialled.contains(&from) {
             session.trust();
         }
         if let Some(client) = self.cx.clients.get_mut(from) {
@@ -109,6 +109,7 @@ impl Engine {
         self.transactions.leave_branches(&mut self.cx, from, id);
         self.flow
             .refuse_credit_requests(&mut self.cx, from, id, turn);
+        self.publish_facts(turn);
         let change = Change::Closed { failed: lost };
         self.cx.log_session(from, id, change, turn);
         router!(self).notify_of_session(from, id, false, turn);

@@ -58,6 +58,7 @@ use hind_model::selector::Selector;
 use hind_model::settings::{AcceptorFacts, BrokerFacts};
 use hind_model::topology::Topology;
 
+use crate::bindings::delete_address::AddressDeletions;
 use crate::bridge::Bridges;
 use crate::consumer_key::ConsumerKey;
 use crate::context::callers::Concluded;
@@ -68,7 +69,6 @@ use crate::history::streams::Streams;
 use crate::queue_operation::Purges;
 use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::routing::Router;
-use crate::routing::delete_address::AddressDeletions;
 use crate::routing::deploy::Deployment;
 use crate::routing::send::Sender;
 use crate::settings::ClusteredSettings;

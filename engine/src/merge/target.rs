@@ -11,6 +11,9 @@ use hind_model::ordered::OrderedMap;
 
 use super::branches::Branches;
 use super::{Item, Tail};
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::fate::Fate;
@@ -19,7 +22,6 @@ use crate::queue_operation::remove::{remove_messages, remove_paged};
 use crate::routed::{address_of, is_duplicate};
 use crate::routing::Router;
 use crate::routing::Target;
-use crate::routing::bindings::NewQueue;
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, InHistory, Outcome};
 use crate::routing::retain::retain;
@@ -202,7 +204,14 @@ impl MergeTarget {
             replace_body(&mut message.body, body);
             let parked = self.parks.then(|| parking_queue(router, &name, turn));
             let address = known.unwrap_or_else(|| {
-                router.ensure_address(None, &name, &[RoutingType::Multicast], true, turn)
+                ensure_address(
+                    router.cx,
+                    None,
+                    &name,
+                    &[RoutingType::Multicast],
+                    true,
+                    turn,
+                )
             });
             let arrival = Arrival::of(Target::address(address), Origin::Merge);
             let mut plan = router.plan_onto(message.into(), arrival, Some(parked.as_slice()), turn);
@@ -301,8 +310,14 @@ impl MergeTarget {
             return None;
         }
         let of = self.addresses.get(&record.address)?;
-        let address =
-            router.ensure_address(None, &of.name, &[record.routing], of.auto_created, turn);
+        let address = ensure_address(
+            router.cx,
+            None,
+            &of.name,
+            &[record.routing],
+            of.auto_created,
+            turn,
+        );
         let queue = NewQueue {
             name: Arc::clone(&record.name),
             address,
@@ -313,7 +328,7 @@ impl MergeTarget {
             durable: true,
             auto_created: record.auto_created,
         };
-        Some(router.create_queue(None, queue, turn))
+        Some(create_queue(router.cx, None, queue, turn))
     }
 }
 
@@ -388,7 +403,7 @@ fn parking_queue(router: &mut Router<'_>, queue: &str, turn: &mut Turn<'_>) -> Q
         return queue.id();
     }
     let routing = RoutingType::Anycast;
-    let address = router.ensure_address(None, &name, &[routing], false, turn);
+    let address = ensure_address(router.cx, None, &name, &[routing], false, turn);
     let queue = NewQueue {
         name,
         address,
@@ -399,7 +414,7 @@ fn parking_queue(router: &mut Router<'_>, queue: &str, turn: &mut Turn<'_>) -> Q
         durable: true,
         auto_created: false,
     };
-    router.create_queue(None, queue, turn)
+    create_queue(router.cx, None, queue, turn)
 }
 
 /// Removes the common messages of an id range that are not in `left`, unless they are being delivered here. Returns their

@@ -26,6 +26,7 @@ use hind_model::site::mirror::{Action, MirrorEvent};
 use hind_model::site::{Mirror, SiteSettings};
 use hind_model::time::{Instant, Now};
 
+use crate::bindings::delete_address::AddressDeletions;
 use crate::context::Context;
 use crate::context::mirror_spans::restore_spans;
 use crate::context::mirror_sync::release_holds;
@@ -35,7 +36,6 @@ use crate::notice::Notice;
 use crate::notice::site::{MirrorNotice, SiteEvent};
 use crate::paging::Depager;
 use crate::routing::Router;
-use crate::routing::delete_address::AddressDeletions;
 use crate::routing::mirror::release_events;
 use crate::storage::Level;
 use crate::storage::record::{Row, RowKey};

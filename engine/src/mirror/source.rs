@@ -12,13 +12,16 @@ use hind_model::time::Instant;
 
 use super::backlog::Backlog;
 use super::log;
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
+use crate::bindings::mirror::announce_binding;
 use crate::context::Context;
+use crate::context::facts::Subject;
 use crate::context::mirrors::Source;
-use crate::context::site_watch::Subject;
 use crate::notice::site::MirrorNotice;
 use crate::routing::Router;
-use crate::routing::bindings::NewQueue;
-use crate::routing::mirror::announce_binding;
 use crate::storage::Position;
 use crate::storage::record::{MirrorProgress, Record, Row, RowKey, Table};
 use crate::turn::Turn;
@@ -65,7 +68,7 @@ impl Jobs {
         // The events of a removed mirror, or those imported from Artemis, would repeat what the backlog brings.
         let outdated = state.queues.named(&queue).filter(|_| stored.is_none());
         if let Some(outdated) = outdated.map(|it| it.id()) {
-            router.delete_queue(None, outdated, turn);
+            delete_queue(router.cx, None, outdated, turn);
         }
         let index = router.cx.mirrors.sources.len();
         let lacks_lock = router.cx.mirrors.unlocked.contains(name);
@@ -107,7 +110,7 @@ impl Jobs {
             let routing = RoutingType::Anycast;
             let new = NewQueue {
                 name: Arc::clone(name),
-                address: router.ensure_address(None, name, &[routing], false, turn),
+                address: ensure_address(router.cx, None, name, &[routing], false, turn),
                 routing,
                 filter: Arc::default(),
                 user: Arc::default(),
@@ -115,7 +118,7 @@ impl Jobs {
                 durable,
                 auto_created: false,
             };
-            router.create_queue(None, new, turn)
+            create_queue(router.cx, None, new, turn)
         });
         router.cx.state.reserve_for_broker(id);
         id

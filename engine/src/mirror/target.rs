@@ -16,17 +16,20 @@ use hind_model::site::mirror::{Action, MirrorEvent, MirrorId};
 
 use super::Applied;
 use super::removal::take_early;
+use crate::bindings::create_queue;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
+use crate::bindings::queue_json::is_auto_delete;
+use crate::bindings::{NewQueue, check_new_binding};
 use crate::context::Context;
+use crate::context::facts::Subject;
 use crate::context::mirrors::mirror_removal_of;
 use crate::context::own_address::is_announced;
-use crate::context::site_watch::Subject;
 use crate::management::QueueConfiguration;
 use crate::mirror::duplicates::remember_event;
 use crate::paging::history::history_settings;
 use crate::queue::Queue;
 use crate::routing::Target;
-use crate::routing::auto_delete::is_auto_delete;
-use crate::routing::bindings::{NewQueue, check_new_binding};
 use crate::routing::named::Named;
 use crate::routing::origin::Origin;
 use crate::routing::plan::{Arrival, is_read_as_stream};
@@ -111,8 +114,14 @@ impl Applied<'_> {
             || history_settings(&cx.settings, name).enabled && is_read_as_stream(cx, name);
         if addresses.id(name).is_none() && (addresses.has_queues_for(name) || is_stream()) {
             check_new_binding(self.router.cx, name)?;
-            self.router
-                .ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn);
+            ensure_address(
+                self.router.cx,
+                None,
+                &name.into(),
+                &[RoutingType::Multicast],
+                true,
+                turn,
+            );
         }
         Ok(self.router.cx.state.addresses.id(name))
     }
@@ -174,7 +183,7 @@ impl Applied<'_> {
                             let mirrors = &mut self.router.cx.mirrors;
                             mirrors.created.push_back((Subject::Queue(id), None));
                         }
-                        Some((id, false)) => self.router.delete_queue(Some(from), id, turn),
+                        Some((id, false)) => delete_queue(self.router.cx, Some(from), id, turn),
                         None => {}
                     }
                 }
@@ -206,7 +215,7 @@ impl Applied<'_> {
                     && !has_queue_in_use(self.router.cx, id) =>
             {
                 self.deletions
-                    .delete_address_and_queues(&mut self.router, from, id, turn);
+                    .delete_address_and_queues(self.router.cx, from, id, turn);
             }
             (Action::AddAddress, None) => {
                 check_new_binding(self.router.cx, name)?;
@@ -219,7 +228,8 @@ impl Applied<'_> {
                         RoutingType::Multicast
                     }
                 });
-                self.router.ensure_address(
+                ensure_address(
+                    self.router.cx,
                     None,
                     &name.into(),
                     &Vec::from_iter(routing),
@@ -253,9 +263,7 @@ impl Applied<'_> {
             .unwrap_or(settings.default_queue_routing_type);
         let new = NewQueue {
             name: config.name.as_str().into(),
-            address: self
-                .router
-                .ensure_address(None, &name, &[routing], true, turn),
+            address: ensure_address(self.router.cx, None, &name, &[routing], true, turn),
             routing,
             filter: filter.into(),
             user: config.user.as_deref().unwrap_or_default().into(),
@@ -263,7 +271,7 @@ impl Applied<'_> {
             durable: config.durable.unwrap_or(true),
             auto_created: config.auto_created,
         };
-        self.router.create_queue(None, new, turn);
+        create_queue(self.router.cx, None, new, turn);
         Ok(())
     }
 }

@@ -4,6 +4,7 @@
 use hind_model::event::Refusal;
 use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
 
+use crate::bindings::delete_queue;
 use crate::delivery::consumer::close_consumer;
 use crate::history::sessions::offset_removal;
 use crate::queue_operation::Purges;
@@ -50,7 +51,7 @@ pub(super) fn drop_subscription(
             Some(queue) if record.shared && !queue.consumers().is_empty() => {
                 queue.end_with_last_consumer();
             }
-            _ => router.delete_queue(from, id, turn),
+            _ => delete_queue(router.cx, from, id, turn),
         }
     }
     let mut unit = Unit::from_iter(offset_removal(&router.cx.state, record));

@@ -13,6 +13,7 @@ use hind_model::time::Instant;
 use super::control::{Control, Envelope};
 use crate::client_session::sessions::ClientSession;
 use crate::cluster::member::Member;
+use crate::context::facts::Fact;
 use crate::queue::Queue;
 use crate::routed::Routed;
 use crate::routing::Router;
@@ -153,15 +154,13 @@ impl<'a, 't> Exchange<'a, 't> {
 
     /// Sets and announces the precedence of the local queue of this name, which need not exist.
     pub fn set_precedence(&mut self, name: &Arc<str>, precedence: i64) {
-        let Router {
-            cx, pages, cluster, ..
-        } = &mut self.router;
+        let Router { cx, cluster, .. } = &mut self.router;
         match precedence {
             0 => cluster.mqtt.precedences.remove(name),
             _ => cluster.mqtt.precedences.insert(name.clone(), precedence),
         };
         if let Some(id) = cx.state.queues.named(name).map(Queue::id) {
-            cluster.announce_update(cx, pages, id, self.turn);
+            cx.note(Fact::QueueChanged(id));
         }
     }
 

@@ -29,6 +29,7 @@ use hind_model::message::Message;
 use hind_model::ordered::{OrderedMap, OrderedSet};
 use hind_model::time::{Instant, Now};
 
+use crate::bindings::delete_queue;
 use crate::cluster::Cluster;
 use crate::cluster::precedence::STAGING;
 use crate::mqtt_session::takeover::WaitingConnect;
@@ -111,7 +112,7 @@ impl Roaming {
             .by_id()
             .filter(|it| it.name().starts_with(STAGING));
         for id in Vec::from_iter(staging.filter(|it| !it.is_internal()).map(|it| it.id())) {
-            router.delete_queue(None, id, turn);
+            delete_queue(router.cx, None, id, turn);
         }
     }
 

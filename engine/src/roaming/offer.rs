@@ -8,10 +8,12 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId, QueueId, SubscriptionId};
 
 use super::exchange::Exchange;
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::ensure_address;
 use crate::client_session::sessions::ClientSession;
 use crate::delivery::mqtt_subscription::make_queue_durable;
 use crate::queue::Queue;
-use crate::routing::bindings::NewQueue;
 use crate::state::State;
 use crate::storage::record::{
     AddressRecord, ClientSessionRecord, QueueRecord, Record, SubscriptionRecord,
@@ -132,7 +134,8 @@ impl<'a> Offer<'a> {
                 continue;
             };
             let (router, types) = (&mut exchange.router, [RoutingType::Multicast]);
-            let address = router.ensure_address(
+            let address = ensure_address(
+                router.cx,
                 None,
                 &address.name,
                 &types,
@@ -174,8 +177,8 @@ pub(super) fn ensure_queue(record: &QueueRecord, exchange: &mut Exchange<'_, '_>
         durable: true,
         auto_created: false,
     };
-    let id = router.create_queue(None, new, exchange.turn);
+    let id = create_queue(router.cx, None, new, exchange.turn);
     // The subscription is not new, and has had those messages.
-    router.own.cancel_retroactive_copy(id);
+    router.cx.facts.mark_moved();
     id
 }

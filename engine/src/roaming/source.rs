@@ -14,6 +14,7 @@ use super::control::{Control, QueueName, Queued};
 use super::exchange::{Exchange, Retry, STALL};
 use super::offer;
 use super::stored::{Move, Stage};
+use crate::bindings::delete_queue;
 use crate::cluster::member::GRACE;
 use crate::cluster::precedence::{is_shared_address, retired};
 use crate::mqtt_session::attach::set_session_timers;
@@ -174,7 +175,7 @@ impl Source {
             if exchange.queue(*id).is_some_and(|it| {
                 QueueOptions::from_record(&it.record().options).max_consumers == Some(1)
             }) {
-                exchange.router.delete_queue(None, *id, exchange.turn);
+                delete_queue(exchange.router.cx, None, *id, exchange.turn);
             }
         }
     }
@@ -424,7 +425,7 @@ impl Source {
                 None => is_current,
             };
             if is_over {
-                exchange.router.delete_queue(None, id, exchange.turn);
+                delete_queue(exchange.router.cx, None, id, exchange.turn);
                 release(id, &names.1, exchange);
             } else {
                 self.queues.push((id, names));

@@ -12,6 +12,7 @@ use super::control::{Control, Queued};
 use super::exchange::{Exchange, Retry, STALL};
 use super::offer::{Offer, ensure_queue};
 use super::stored::{Move, Stage};
+use crate::bindings::delete_queue;
 use crate::cluster::member::{GRACE, Member};
 use crate::cluster::precedence::{STAGING, arriving};
 use crate::mqtt_session::attach::set_session_timers;
@@ -249,7 +250,7 @@ impl Target {
             }
             self.staging.pop();
             exchange.router.cx.staging.remove(&queue);
-            exchange.router.delete_queue(None, staging, exchange.turn);
+            delete_queue(exchange.router.cx, None, staging, exchange.turn);
         }
         if self.catching_up.is_some() {
             return true;

@@ -20,12 +20,13 @@ use super::retroactive::is_retroactive;
 use super::temporary_watch::TemporaryWatch;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
+use crate::context::facts::Binding;
 use crate::flow_control::address_full::note_dropped;
 use crate::paging::PageStore;
-use crate::queue::Queue;
 use crate::routed::route_onto;
 use crate::state::State;
 use crate::storage::record::AddressRecord;
+use crate::storage::record::QueueRecord;
 use crate::turn::{Turn, Unit};
 
 /// A queue with this many messages gets no more advisories. No producer could be slowed down instead.
@@ -170,24 +171,22 @@ impl Advisories {
         }
     }
 
-    /// Publishes that a queue was created or is about to be deleted, if it is a destination.
+    /// Publishes that a queue was created or deleted, if it is a destination.
     pub(super) fn advise_of_queue(
         &mut self,
         cx: &mut Context,
         pages: &mut PageStore,
         from: Option<ConnectionId>,
-        id: QueueId,
+        queue: &Binding,
         is_deleted: bool,
         turn: &mut Turn<'_>,
     ) {
-        let Some(queue) = cx.state.queues.get(id) else {
-            return;
-        };
-        if is_deleted && let Some(kind) = self.temporary.remove(queue.name(), turn.events) {
-            let name = queue.name().clone();
-            self.advise_of_destination(cx, pages, (kind, &name), true, from, turn);
+        let name = &queue.record.name;
+        if is_deleted && let Some(kind) = self.temporary.remove(name, turn.events) {
+            self.advise_of_destination(cx, pages, (kind, name), true, from, turn);
         } else if !self.presences.is_empty()
-            && let Some(name) = queue_destination(queue)
+            && let Some(name) =
+                queue_destination(&queue.record, &queue.address).filter(|_| queue.is_durable)
         {
             self.advise_of_destination(
                 cx,
@@ -265,7 +264,8 @@ impl Advisories {
         is_wanted: impl Fn(ReplyKind) -> bool,
     ) -> impl Iterator<Item = (ReplyKind, Arc<str>)> {
         let queues = is_wanted(ReplyKind::Queue).then(|| state.queues.iter());
-        let queues = queues.into_iter().flatten().filter_map(queue_destination);
+        let queues = queues.into_iter().flatten().filter(|it| it.is_durable());
+        let queues = queues.filter_map(|it| queue_destination(it.record(), it.address_name()));
         let topics = is_wanted(ReplyKind::Topic).then(|| state.addresses.iter());
         let topics = topics.into_iter().flatten().map(|address| &address.record);
         let topics = topics.filter(|address| is_topic(address));
@@ -387,14 +387,12 @@ fn mark_internal(cx: &mut Context, key: ConsumerKey) {
     }
 }
 
-/// The name under which clients reach a durable anycast queue.
-fn queue_destination(queue: &Queue) -> Option<Arc<str>> {
-    let is_destination = queue.is_durable() && queue.routing() == RoutingType::Anycast;
-    (is_destination && !is_retroactive(queue.name())).then(|| {
-        match *queue.name() == *queue.address_name() {
-            true => queue.name().clone(),
-            false => format!("{}{QUALIFIER}{}", *queue.address_name(), queue.name()).into(),
-        }
+/// The name under which clients reach an anycast queue.
+fn queue_destination(queue: &QueueRecord, address: &str) -> Option<Arc<str>> {
+    let is_destination = queue.routing == RoutingType::Anycast && !is_retroactive(&queue.name);
+    is_destination.then(|| match *queue.name == *address {
+        true => queue.name.clone(),
+        false => format!("{address}{QUALIFIER}{}", queue.name).into(),
     })
 }
 

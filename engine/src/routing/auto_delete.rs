@@ -9,6 +9,9 @@ use hind_model::id::{AddressId, QueueId};
 use super::Router;
 use super::cluster::remote_address::has_remote_queues;
 use crate::address::registry::Address;
+use crate::bindings::delete_address;
+use crate::bindings::delete_queue;
+use crate::bindings::queue_json::is_auto_delete;
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::state::State;
@@ -78,7 +81,7 @@ impl Router<'_> {
                     {
                         let messages = self.cx.state.message_count(id);
                         self.own.auto_deleted.note(queue, messages, turn);
-                        self.delete_queue(None, id, turn);
+                        delete_queue(self.cx, None, id, turn);
                     }
                 }
                 ScanPosition::AfterAddress(id) => {
@@ -89,7 +92,7 @@ impl Router<'_> {
                     {
                         turn.notices
                             .push(Notice::AddressAutoDeleted(Arc::clone(&address.record.name)));
-                        self.delete_address(None, id, turn);
+                        delete_address(self.cx, None, id, turn);
                     }
                 }
             }
@@ -149,15 +152,4 @@ fn address_is_unused(address: &Address, wall: u64) -> bool {
         && settings.auto_delete_addresses
         && address.queues.is_empty()
         && since.is_some_and(|since| since.saturating_add(delay) <= wall)
-}
-
-/// The queue's own option, or else the setting of its address.
-pub(crate) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
-    queue.options().auto_delete.unwrap_or_else(|| {
-        let address = state.addresses.get(queue.address_id());
-        address.is_some_and(|address| match queue.record().auto_created {
-            true => address.settings.auto_delete_queues,
-            false => address.settings.auto_delete_created_queues,
-        })
-    })
 }

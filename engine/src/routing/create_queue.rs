@@ -12,8 +12,10 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::Router;
-use super::bindings::{NewQueue, check_new_binding, check_queue_limit};
-use super::temporary::{end_with_connection, end_with_last_consumer};
+use crate::bindings::create_queue;
+use crate::bindings::ensure_address;
+use crate::bindings::temporary::{end_with_connection, end_with_last_consumer};
+use crate::bindings::{NewQueue, check_new_binding, check_queue_limit};
 use crate::cluster::outbound::reserve_for_feed;
 use crate::context::Context;
 use crate::state::State;
@@ -73,7 +75,7 @@ impl Router<'_> {
             auto_created: create.auto_created,
         };
         let is_lasting = new.durable;
-        let id = self.create_queue(Some(from), new, turn);
+        let id = create_queue(self.cx, Some(from), new, turn);
         if create.shared && !is_lasting {
             end_with_last_consumer(self.cx, from, id);
         } else if create.temporary {
@@ -110,7 +112,7 @@ impl Router<'_> {
             (Err(Refusal::RoutingTypeMismatch(_)), Some(routing)) => {
                 self.cx
                     .authorize(from, session, Permission::CreateAddress, name)?;
-                let id = self.ensure_address(Some(from), name, &[routing], true, turn);
+                let id = ensure_address(self.cx, Some(from), name, &[routing], true, turn);
                 Ok((id, routing))
             }
             (found, _) => found,

@@ -11,17 +11,17 @@ use hind_model::selector::Selector;
 
 use super::Router;
 use super::auto_delete::{ScanPosition, next_binding};
-use super::bindings::NewQueue;
-use super::plugin_events::report_address;
 use crate::address::divert::Diverts;
 use crate::address::registry::Address;
-use crate::cluster::Cluster;
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
 use crate::context::Context;
+use crate::context::facts::Fact;
 use crate::notice::Notice;
-use crate::paging::PageStore;
 use crate::queue::Queue;
 use crate::routing::retroactive::deploy_retroactive;
-use crate::routing::retroactive::undeploy_retroactive;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::Record;
@@ -74,7 +74,7 @@ impl Router<'_> {
                         .default_address_routing_type,
                 );
             }
-            let address = self.ensure_address(None, &deployment.name, &routing, false, turn);
+            let address = ensure_address(self.cx, None, &deployment.name, &routing, false, turn);
             self.own.configured.addresses.insert(address);
             if let Some(address) = self.cx.state.addresses.get_mut(address) {
                 address.configured = true;
@@ -106,10 +106,11 @@ impl Router<'_> {
         let id = match self.cx.state.queues.named(&queue.name) {
             Some(existing) => {
                 let id = existing.id();
-                redeploy(self.cx, self.pages, self.cluster, id, queue, turn);
+                redeploy(self.cx, id, queue, turn);
                 id
             }
-            None => self.create_queue(
+            None => create_queue(
+                self.cx,
                 None,
                 NewQueue {
                     name: queue.name.clone(),
@@ -148,7 +149,7 @@ impl Router<'_> {
                 if address.is_some_and(|address| is_gone(address) || has_left(queue, address)) {
                     let queue = queue.name().clone();
                     turn.notices.push(Notice::QueueUndeployed { queue });
-                    self.delete_queue(None, id, turn);
+                    delete_queue(self.cx, None, id, turn);
                 }
             }
             ScanPosition::AfterAddress(id) => {
@@ -158,9 +159,8 @@ impl Router<'_> {
                     let record = address.record.clone();
                     let removed = [Record::AddressRemoved(id)];
                     self.cx.commit(None, &removed, false, turn);
-                    report_address(self, &record, false, turn);
-                    let address = record.name;
-                    undeploy_retroactive(self, &address, turn);
+                    let (address, from) = (record.name.clone(), None);
+                    self.cx.note(Fact::AddressDeleted { record, from });
                     turn.notices.push(Notice::AddressUndeployed { address });
                 }
             }
@@ -282,14 +282,7 @@ impl Deployment {
 }
 
 /// Overwrites the journalled filter and options of a queue with the configured ones.
-fn redeploy(
-    cx: &mut Context,
-    pages: &mut PageStore,
-    cluster: &mut Cluster,
-    id: QueueId,
-    queue: &QueueDeployment,
-    turn: &mut Turn<'_>,
-) {
+fn redeploy(cx: &mut Context, id: QueueId, queue: &QueueDeployment, turn: &mut Turn<'_>) {
     let Some(existing) = cx.state.queues.get(id) else {
         return;
     };
@@ -299,7 +292,7 @@ fn redeploy(
     record.auto_created = false;
     if record != *existing.record() && existing.is_durable() {
         cx.commit(None, &[Record::Queue(record)], true, turn);
-        cluster.announce_update(cx, pages, id, turn);
+        cx.note(Fact::QueueChanged(id));
     }
 }
 

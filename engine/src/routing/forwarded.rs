@@ -27,6 +27,7 @@ use super::target::check_sender;
 use super::undelivered::{Cause, dead_copy_of};
 use super::{Router, Target, bridge_id};
 use crate::address::full_policy::Verdict;
+use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::fate::DeadReason;
@@ -330,7 +331,14 @@ fn address_of(router: &mut Router<'_>, message: &Message, turn: &mut Turn<'_>) -
     router
         .decide(turn, |view| view.bound_address(name))
         .unwrap_or_else(|| {
-            router.ensure_address(None, &name.into(), &[RoutingType::Multicast], true, turn)
+            ensure_address(
+                router.cx,
+                None,
+                &name.into(),
+                &[RoutingType::Multicast],
+                true,
+                turn,
+            )
         })
 }
 

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Routing and bindings: the queues that a message goes to, and the creation and deletion of addresses and queues.
+//! Routing: where a message goes, and the messages with which the broker reports its own events.
 
 pub(crate) mod address_stamps;
 pub(crate) mod advisory;
 pub(crate) mod auto_delete;
-pub(crate) mod bindings;
 pub(crate) mod bridge_id;
 pub(crate) mod cluster;
 mod create_queue;
-pub(crate) mod delete_address;
 pub(crate) mod deploy;
 mod divert;
 pub(crate) mod fan_out;
@@ -22,7 +20,7 @@ pub(crate) mod place;
 pub(crate) mod plan;
 pub(crate) mod plugin_events;
 mod presence;
-pub(crate) mod queue_json;
+mod publish;
 pub(crate) mod replay;
 mod resource;
 pub(crate) mod retain;
@@ -30,7 +28,6 @@ pub(crate) mod retroactive;
 pub(crate) mod send;
 pub(crate) mod stamp;
 pub(crate) mod target;
-mod temporary;
 mod temporary_watch;
 pub(crate) mod undelivered;
 
@@ -51,10 +48,9 @@ use retroactive::RetroactiveCopy;
 #[doc(hidden)]
 pub use crate::compat::routing::*;
 
-/// Routes messages to queues, and creates and deletes those queues; Artemis calls this the post office.
+/// Routes messages to queues, and has missing ones created; Artemis calls this the post office.
 ///
-/// The engine lends it, for one call, what every routed message may change. Creating a queue sends a notification, and a
-/// send may create a queue, so both need all of it. Code that does neither takes only the parts that it uses.
+/// The engine lends it, for one call, what a routed message may change. Code that routes nothing takes only the parts that it uses.
 #[derive(Debug)]
 pub(crate) struct Router<'a> {
     pub cx: &'a mut Context,
@@ -85,11 +81,6 @@ impl RoutingState {
             retroactive: VecDeque::new(),
             configured: Configured::default(),
         }
-    }
-
-    /// Keeps the messages of its retroactive address from the queue that was created last.
-    pub(crate) fn cancel_retroactive_copy(&mut self, queue: QueueId) {
-        self.retroactive.pop_back_if(|it| it.queue == queue);
     }
 
     /// Whether [`retroactive::copy_retroactive`] has work.

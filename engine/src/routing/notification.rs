@@ -6,17 +6,16 @@ use bytes::Bytes;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
+use hind_model::security::permissions::Permission;
 
 use super::{Router, Target};
 use crate::audit::AuditLogger;
-use crate::cluster::notification::{CONSUMER_CLOSED, CONSUMER_CREATED, TYPE};
-use crate::cluster::outbound::{cluster_name, routing_name, selector_of};
+use crate::cluster::notification::{CONSUMER_CREATED, TYPE};
+use crate::cluster::outbound::cluster_name;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
-use crate::context::site_watch::Subject;
+use crate::context::facts::{Binding, Subscriber};
 use crate::notice::Notice;
-use crate::queue::Queue;
-use crate::queue::consumer::Consumer;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
 use crate::turn::{Turn, Unit};
@@ -27,20 +26,17 @@ pub(crate) const FACTORY: &str =
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 
 impl Router<'_> {
-    /// Sends `BINDING_ADDED` after a queue was created, or `BINDING_REMOVED` before it is deleted.
-    pub(super) fn notify_of_binding(&mut self, id: QueueId, added: bool, turn: &mut Turn<'_>) {
-        self.cx.sites.note(Subject::Queue(id));
-        let (Some(to), Some(queue)) =
-            (self.cx.notification_address(), self.cx.state.queues.get(id))
-        else {
+    /// Sends `BINDING_ADDED` or `BINDING_REMOVED`.
+    pub(super) fn notify_of_binding(&mut self, queue: &Binding, added: bool, turn: &mut Turn<'_>) {
+        let Some(to) = self.cx.notification_address() else {
             return;
         };
-        let mut properties = queue_properties(self.cx, queue, &queue.record().filter);
-        let number = i64::try_from(id.0).unwrap_or(i64::MAX);
+        let mut properties = queue_properties(self.cx, queue, &queue.record.filter);
+        let number = i64::try_from(queue.record.id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_Binding_ID", Value::Long(number));
         if added {
             properties.push("_AMQ_Binding_Type", Value::Int(0));
-        } else if queue.record().filter.is_empty() {
+        } else if queue.record.filter.is_empty() {
             properties.push("_AMQ_FilterString", Value::Null);
         }
         let kind = if added {
@@ -51,49 +47,26 @@ impl Router<'_> {
         self.notify(to, kind, properties, turn);
     }
 
-    /// Sends `CONSUMER_CREATED`, or `CONSUMER_CLOSED` if the removed `consumer` is given.
-    pub(crate) fn notify_of_consumer(
+    /// Sends `CONSUMER_CREATED` or `CONSUMER_CLOSED`.
+    pub(super) fn notify_of_consumer(
         &mut self,
         (client, id): ConsumerKey,
-        queue: QueueId,
-        consumer: Option<&Consumer>,
+        consumer: &Subscriber,
+        kind: &str,
         turn: &mut Turn<'_>,
     ) {
-        self.cluster.note_local_change(queue, consumer.is_some());
-        self.cx.sites.note(Subject::Queue(queue));
-        let to = self.cx.notification_address();
-        let is_wanted = to.is_some() || !self.cluster.feeds.is_empty();
-        let Some(queue) = self.cx.state.queues.get(queue).filter(|_| is_wanted) else {
+        let Some(to) = self.cx.notification_address() else {
             return;
         };
-        let is_new = consumer.is_none();
-        let Some(consumer) = consumer.or_else(|| Some(queue.consumers().get(&(client, id))?))
-        else {
-            return;
-        };
-        let kind = if is_new {
-            CONSUMER_CREATED
-        } else {
-            CONSUMER_CLOSED
-        };
-        let (queue_id, selector) = (queue.id(), selector_of(consumer));
-        let Some(to) = to else {
-            return self
-                .cluster
-                .announce_consumer(self.cx, self.pages, queue_id, kind, &selector, turn);
-        };
-        let own = consumer.selector.as_ref().map_or("", |it| it.text());
-        let mut properties = queue_properties(self.cx, queue, own);
-        let count = i32::try_from(queue.consumers().len()).unwrap_or(i32::MAX);
+        let mut properties = queue_properties(self.cx, &consumer.queue, &consumer.selector);
+        let count = i32::try_from(consumer.consumers).unwrap_or(i32::MAX);
         let number = i64::try_from(id.0).unwrap_or(i64::MAX);
         properties.push("_AMQ_ConsumerCount", Value::Int(count));
         properties.push("_AMQ_ConsumerName", Value::Long(number));
         add_client_properties(self.cx, client, consumer.session, &mut properties);
-        if is_new {
+        if kind == CONSUMER_CREATED {
             properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
         }
-        self.cluster
-            .announce_consumer(self.cx, self.pages, queue_id, kind, &selector, turn);
         self.notify(to, kind, properties, turn);
     }
 
@@ -126,25 +99,29 @@ impl Router<'_> {
         self.notify(to, kind, properties, turn);
     }
 
-    /// Audits the permissions denied in this turn, and sends `SECURITY_PERMISSION_VIOLATION` for each.
-    pub(crate) fn notify_of_denied(&mut self, turn: &mut Turn<'_>) {
-        for (user, permission, address) in std::mem::take(&mut self.cx.denied) {
-            if self.cx.settings.audit.base {
-                let text = format!(
-                    "AMQ601264: User {user} gets security check failure, reason = AMQ229032: User: {user} does not have \
-                     permission='{permission}' on address {address}"
-                );
-                turn.notices.push(Notice::Audit(AuditLogger::Base, text));
-            }
-            let Some(to) = self.cx.notification_address() else {
-                continue;
-            };
-            let mut properties = PropertiesBuilder::default();
-            properties.push("_AMQ_Address", Value::Text(&address));
-            properties.push("_AMQ_CheckType", Value::Text(permission.name()));
-            properties.push("_AMQ_User", Value::Text(&user));
-            self.notify(to, "SECURITY_PERMISSION_VIOLATION", properties, turn);
+    /// Audits a denied permission, and sends `SECURITY_PERMISSION_VIOLATION`.
+    pub(super) fn notify_of_denied(
+        &mut self,
+        user: &str,
+        permission: Permission,
+        address: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.cx.settings.audit.base {
+            let text = format!(
+                "AMQ601264: User {user} gets security check failure, reason = AMQ229032: User: {user} does not have \
+                 permission='{permission}' on address {address}"
+            );
+            turn.notices.push(Notice::Audit(AuditLogger::Base, text));
         }
+        let Some(to) = self.cx.notification_address() else {
+            return;
+        };
+        let mut properties = PropertiesBuilder::default();
+        properties.push("_AMQ_Address", Value::Text(address));
+        properties.push("_AMQ_CheckType", Value::Text(permission.name()));
+        properties.push("_AMQ_User", Value::Text(user));
+        self.notify(to, "SECURITY_PERMISSION_VIOLATION", properties, turn);
     }
 
     /// Audits a failed login, and sends `SECURITY_AUTHENTICATION_VIOLATION`.
@@ -261,11 +238,11 @@ impl Router<'_> {
 }
 
 /// The properties that notifications about a queue have in common. `filter` is the queue's, or a consumer's selector.
-fn queue_properties(cx: &Context, queue: &Queue, filter: &str) -> PropertiesBuilder {
+fn queue_properties(cx: &Context, queue: &Binding, filter: &str) -> PropertiesBuilder {
     let mut properties = PropertiesBuilder::default();
-    let cluster_name = cluster_name(cx, queue);
-    properties.push("_AMQ_Address", Value::Text(queue.address_name()));
-    properties.push("_AMQ_RoutingName", Value::Text(routing_name(queue)));
+    let cluster_name = cluster_name(cx, &queue.record.name);
+    properties.push("_AMQ_Address", Value::Text(&queue.address));
+    properties.push("_AMQ_RoutingName", Value::Text(queue.routing_name()));
     properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
     properties.push("_AMQ_Distance", Value::Int(0));
     if !filter.is_empty() {

@@ -18,6 +18,9 @@ use super::plan::view::{Creation, Creator, View};
 use super::plan::{
     Advances, Arrival, Copied, Hop, InHistory, NotCopied, Outcome, Plan, Planner, prepare,
 };
+use crate::bindings::auto_create_queue;
+use crate::bindings::create_broker_queue;
+use crate::bindings::ensure_address;
 use crate::context::Context;
 use crate::flow_control::address_full::{is_cluster_link, note_dropped};
 use crate::incident::Incident;
@@ -50,8 +53,39 @@ impl Router<'_> {
             };
             for creation in creations {
                 self.create_for(client, creation, turn)?;
+                self.follow_retroactive(turn);
             }
         }
+    }
+
+    /// Resolves an address and the routing type to use on it: the requested one, or else the address's own. Creates the
+    /// address or adds the routing type if settings and permissions allow it.
+    pub(crate) fn address_for_use(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(AddressId, RoutingType), Refusal> {
+        self.decide_for((from, session), turn, |view| {
+            view.address_for_use(name, routing)
+        })
+    }
+
+    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue gets `filter`.
+    pub(crate) fn queue_by_fqqn(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        fqqn: &str,
+        routing: Option<RoutingType>,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        self.decide_for((from, session), turn, |view| {
+            view.queue_by_fqqn(fqqn, routing, filter)
+        })
     }
 
     /// As [`Self::decide_for`], where only the broker creates.
@@ -84,7 +118,7 @@ impl Router<'_> {
             } => {
                 self.cx
                     .authorize(from, session, Permission::CreateAddress, &name)?;
-                self.ensure_address(Some(from), &name, &[routing], true, turn);
+                ensure_address(self.cx, Some(from), &name, &[routing], true, turn);
             }
             Creation::Queue {
                 address,
@@ -99,7 +133,7 @@ impl Router<'_> {
                     .addresses
                     .id(&address)
                     .ok_or(Refusal::AddressMissing(address))?;
-                self.auto_create_queue(from, session, name, (id, routing), &filter, turn)?;
+                auto_create_queue(self.cx, from, session, name, (id, routing), &filter, turn)?;
             }
             creation => self.create(creation, turn),
         }
@@ -110,11 +144,12 @@ impl Router<'_> {
     fn create(&mut self, creation: Creation, turn: &mut Turn<'_>) {
         match creation {
             Creation::Address { name, routing, .. } => {
-                self.ensure_address(None, &name, &[routing], true, turn);
+                ensure_address(self.cx, None, &name, &[routing], true, turn);
             }
             Creation::Remote(name) => self.cluster.adopt_address(self.cx, &name, turn),
             Creation::Bound(name) => {
-                let id = self.ensure_address(None, &name, &[RoutingType::Multicast], true, turn);
+                let id =
+                    ensure_address(self.cx, None, &name, &[RoutingType::Multicast], true, turn);
                 if let Some(address) = self.cx.state.addresses.get_mut(id) {
                     address.unused_since = Some(turn.now.wall);
                 }
@@ -131,10 +166,11 @@ impl Router<'_> {
                 if let Some(address) =
                     address.filter(|_| self.cx.state.queues.named(&name).is_none())
                 {
-                    self.create_broker_queue(address, &name, routing, &filter, turn);
+                    create_broker_queue(self.cx, address, &name, routing, &filter, turn);
                 }
             }
         }
+        self.follow_retroactive(turn);
     }
 
     /// Assigns an id to a message, and plans its destinations. The plan must be placed or dropped before anything else changes.

@@ -14,10 +14,13 @@ use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permission;
 
 use super::Router;
-use super::bindings::check_new_binding;
 use super::cluster::remote_address::remote_temporary;
-use super::delete_address::AddressDeletions;
 use super::target::is_management_request;
+use crate::bindings::check_new_binding;
+use crate::bindings::delete_address::AddressDeletions;
+use crate::bindings::delete_address_of;
+use crate::bindings::delete_queue_of;
+use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::queue::Queue;
@@ -47,10 +50,10 @@ impl Router<'_> {
                 self.make_target(from, session, address, *routing, turn)
             }
             ResourceCommand::DeleteQueue { queue } => {
-                self.delete_queue_of(from, session, queue, turn)
+                delete_queue_of(self.cx, from, session, queue, turn)
             }
             ResourceCommand::DeleteAddress { address } => {
-                self.delete_address_of(deletions, from, session, address, turn)
+                delete_address_of(self.cx, deletions, from, session, address, turn)
             }
             ResourceCommand::QueryQueue { queue } => {
                 let answer = Answer::Queue(queue_facts(self.cx, self.cluster, queue));
@@ -113,7 +116,7 @@ impl Router<'_> {
             [] if !exists => &default,
             asked => asked,
         };
-        self.ensure_address(Some(from), name, routing, auto_created, turn);
+        ensure_address(self.cx, Some(from), name, routing, auto_created, turn);
         if exists && !(auto_created && self.cx.gate.is_stalled()) {
             // Another client may have created it, and its record may not be durable yet.
             self.cx.wait_for_everything(from, turn);

@@ -12,9 +12,12 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::{Message, properties};
 
-use super::bindings::NewQueue;
 use super::{Router, Target};
 use crate::address::divert::{DivertDeployment, DivertRouting};
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
 use crate::routing::origin::Origin;
@@ -78,7 +81,7 @@ pub(crate) fn deploy_retroactive(router: &mut Router<'_>, id: AddressId, turn: &
     }
     let names = Names::of(&name, router.cx.settings.wildcard.delimiter);
     let both = [RoutingType::Anycast, RoutingType::Multicast];
-    let address = router.ensure_address(None, &names.address, &both, false, turn);
+    let address = ensure_address(router.cx, None, &names.address, &both, false, turn);
     router.own.configured.addresses.insert(address);
     if let Some(address) = router.cx.state.addresses.get_mut(address) {
         address.configured = true;
@@ -139,7 +142,7 @@ fn deploy_ring(
                 durable: true,
                 auto_created: false,
             };
-            router.create_queue(None, new, turn)
+            create_queue(router.cx, None, new, turn)
         }
     };
     router.own.configured.queues.insert(id);
@@ -212,7 +215,7 @@ pub(super) fn undeploy_retroactive(router: &mut Router<'_>, address: &str, turn:
     }
     for queue in [names.anycast, names.multicast] {
         if let Some(id) = router.cx.state.queues.named(&queue).map(|queue| queue.id()) {
-            router.delete_queue(None, id, turn);
+            delete_queue(router.cx, None, id, turn);
         }
     }
     if let Some(id) = router.cx.state.addresses.id(&names.address) {

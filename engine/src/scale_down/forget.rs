@@ -14,6 +14,9 @@ use hind_model::id::QueueId;
 use hind_model::message::Message;
 use hind_model::time::Instant;
 
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::ensure_address;
 use crate::cluster::destination::Destination;
 use crate::cluster::member::MemberId;
 use crate::fate::DeadReason;
@@ -22,7 +25,6 @@ use crate::notice::scale_down::ScaleDownEvent;
 use crate::roaming::unwrap_message;
 use crate::routed::Routed;
 use crate::routing::Router;
-use crate::routing::bindings::NewQueue;
 use crate::routing::cluster::members::name_prefix;
 use crate::routing::origin::Origin;
 use crate::routing::plan::Arrival;
@@ -174,7 +176,14 @@ impl Forgetting {
         let queue = existing.unwrap_or_else(|| {
             let new = NewQueue {
                 name,
-                address: router.ensure_address(None, &gone.address, &[gone.routing], true, turn),
+                address: ensure_address(
+                    router.cx,
+                    None,
+                    &gone.address,
+                    &[gone.routing],
+                    true,
+                    turn,
+                ),
                 routing: gone.routing,
                 filter: Arc::default(),
                 user: Arc::default(),
@@ -182,7 +191,7 @@ impl Forgetting {
                 durable: true,
                 auto_created: is_anycast,
             };
-            router.create_queue(None, new, turn)
+            create_queue(router.cx, None, new, turn)
         });
         Routed::to_binding(router, message, queue, turn)
     }

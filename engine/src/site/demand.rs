@@ -11,7 +11,7 @@ use hind_model::site::{Direction, Policy, PolicyKind, Resource, Scope};
 use crate::address::divert::Diverts;
 use crate::cluster::outbound::{is_announced, selector_of};
 use crate::context::Context;
-use crate::context::site_watch::Subject;
+use crate::context::facts::Subject;
 use crate::queue::Queue;
 
 /// The start of the names of mirrors' queues, and of federation's control addresses.

@@ -12,11 +12,13 @@ use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
 use hind_model::ordered::OrderedMap;
+use hind_model::ordered::OrderedSet;
 use hind_model::security::permissions::Permission;
 use hind_model::site::{BrokerConnection, SiteCommand, SiteSettings};
 use hind_model::time::{Instant, Now};
 
 use crate::context::Context;
+use crate::context::facts::{Fact, Subject};
 use crate::routing::Router;
 use crate::turn::Turn;
 
@@ -31,18 +33,19 @@ pub(crate) struct Sites {
     peers: OrderedMap<ConnectionId, Peer>,
     /// The diverts' [generation](crate::address::divert::Diverts::generation) that the links reflect.
     diverts: u64,
+    /// What was created, changed or deleted, or has gained or lost a consumer.
+    changed: OrderedSet<Subject>,
 }
 
 impl Sites {
     /// A connection that this broker has made is established. `node` is the other site's id.
     pub(crate) fn established(
         &mut self,
-        cx: &mut Context,
         id: ConnectionId,
         connection: &BrokerConnection,
         node: Option<Arc<str>>,
     ) {
-        let peer = self.peer(cx, id);
+        let peer = self.peer(id);
         peer.node = node;
         for policy in &connection.policies {
             peer.adopt(Arc::clone(policy));
@@ -55,10 +58,9 @@ impl Sites {
     /// A connection is gone, and its links with it.
     pub(crate) fn closed(&mut self, cx: &mut Context, id: ConnectionId) {
         if self.peers.remove(&id).is_some() && self.peers.is_empty() {
-            cx.sites.is_on = false;
-            cx.sites.changed.clear();
+            self.changed.clear();
         }
-        cx.sites.dialled.remove(&id);
+        cx.dialled.remove(&id);
     }
 
     /// Handles a report from the machine of a connection.
@@ -73,11 +75,17 @@ impl Sites {
             let result = cx.authorize(from, session, Permission::Send, &address);
             return cx.answer(from, Some(ticket), result, turn);
         }
-        self.peer(cx, from).command(cx, command, turn);
+        self.peer(from).command(cx, command, turn);
     }
 
-    fn peer(&mut self, cx: &mut Context, id: ConnectionId) -> &mut Peer {
-        cx.sites.is_on = true;
+    /// Notes a change that may start or end a link.
+    pub(crate) fn note(&mut self, fact: &Fact) {
+        if self.is_in_use() {
+            self.changed.extend(fact.subject());
+        }
+    }
+
+    fn peer(&mut self, id: ConnectionId) -> &mut Peer {
         self.peers.entry(id).or_insert_with(|| Peer::new(id))
     }
 
@@ -87,11 +95,11 @@ impl Sites {
     }
 
     /// When [`Sites::review`] has work.
-    pub(crate) fn deadline(&self, cx: &Context, now: Now) -> Option<Instant> {
+    pub(crate) fn deadline(&self, now: Now) -> Option<Instant> {
         if !self.is_in_use() {
             return None;
         }
-        match cx.sites.changed.is_empty() {
+        match self.changed.is_empty() {
             true => self.peers.values().filter_map(|it| it.deadline(now)).min(),
             false => Some(now.monotonic),
         }
@@ -104,7 +112,7 @@ impl Sites {
             self.peers.values_mut().for_each(Peer::rescan);
         }
         while !cx.is_exhausted()
-            && let Some(subject) = cx.sites.changed.pop_first()
+            && let Some(subject) = self.changed.pop_first()
         {
             for peer in self.peers.values_mut() {
                 peer.review(cx, diverts, subject, turn);

@@ -14,7 +14,7 @@ use super::demand::{Demand, Wanted};
 use super::link::{LinkState, Next};
 use crate::address::divert::Diverts;
 use crate::context::Context;
-use crate::context::site_watch::Subject;
+use crate::context::facts::Subject;
 use crate::notice::Notice;
 use crate::notice::site::SiteEvent;
 use crate::turn::Turn;

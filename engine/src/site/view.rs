@@ -6,7 +6,7 @@ use hind_model::site::Policy;
 
 use super::link::{LinkState, Stage};
 use super::{Peer, Sites};
-use crate::context::site_watch::Subject;
+use crate::context::facts::Subject;
 
 /// One policy of a connection, with the sums of its links.
 #[derive(Debug)]

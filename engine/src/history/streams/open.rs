@@ -13,6 +13,7 @@ use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
 
 use super::{Filter, Reader, Streams};
+use crate::bindings::check_name;
 use crate::context::Context;
 use crate::history::cursor::Cursor;
 use crate::history::sessions::Interrupted;
@@ -21,7 +22,6 @@ use crate::paging::history::{WEIGHT_MAX, history_settings};
 use crate::queue::Queue;
 use crate::queue::role_filter::RoleFilter;
 use crate::queue::stream::StreamProgress;
-use crate::routing::bindings::check_name;
 use crate::storage::record::{HistoryId, HistoryRecord, QueueRecord, Record, StoredOffset};
 use crate::turn::Turn;
 

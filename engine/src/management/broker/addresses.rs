@@ -7,11 +7,12 @@ use hind_model::json::Json;
 
 use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
+use crate::bindings::check_new_binding;
+use crate::bindings::ensure_address;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::ADDRESSES;
-use crate::routing::bindings::check_new_binding;
 use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Handler<()>] = &[
@@ -43,8 +44,7 @@ impl Call<'_, '_> {
         }
         check_new_binding(self.router.cx, &name)?;
         let from = Some(self.from);
-        self.router
-            .ensure_address(from, &name, &routing, false, self.turn);
+        ensure_address(self.router.cx, from, &name, &routing, false, self.turn);
         self.describe_address(&name)
     }
 
@@ -87,7 +87,7 @@ impl Call<'_, '_> {
             )));
         }
         self.deletions
-            .delete_address_and_queues(&mut self.router, self.from, id, self.turn);
+            .delete_address_and_queues(self.router.cx, self.from, id, self.turn);
         Ok(Json::Null)
     }
 

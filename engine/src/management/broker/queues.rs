@@ -11,14 +11,19 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 
 use super::queue_configuration::{QueueConfiguration, describe};
+use crate::bindings::create_queue;
+use crate::bindings::delete_address;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
+use crate::bindings::queue_json::to_json;
+use crate::bindings::{NewQueue, check_new_binding};
+use crate::context::facts::Fact;
 use crate::failure::Failure;
 use crate::management::handler::{Handler, operation, overload};
 use crate::management::operation::{Arguments, Call, Outcome};
 use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
 use crate::queue_operation::update::update_queue;
-use crate::routing::bindings::{NewQueue, check_new_binding};
-use crate::routing::queue_json::to_json;
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
@@ -227,7 +232,12 @@ impl Call<'_, '_> {
             durable: config.durable.unwrap_or(true),
             auto_created: config.auto_created,
         };
-        Ok(self.router.create_queue(Some(self.from), new, self.turn))
+        Ok(create_queue(
+            self.router.cx,
+            Some(self.from),
+            new,
+            self.turn,
+        ))
     }
 
     fn update_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
@@ -249,9 +259,7 @@ impl Call<'_, '_> {
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
         let updated = update_queue(self.router.cx, id, update, self.turn);
-        self.router
-            .cluster
-            .announce_update(self.router.cx, self.router.pages, id, self.turn);
+        self.router.cx.note(Fact::QueueChanged(id));
         let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
         match (updated, config.routing) {
             (Ok(()), _) => Ok(queue),
@@ -290,7 +298,14 @@ impl Call<'_, '_> {
             check_new_binding(self.router.cx, &name)?;
             let from = Some(self.from);
             let router = &mut self.router;
-            return Ok(router.ensure_address(from, &name, &[routing], true, self.turn));
+            return Ok(ensure_address(
+                router.cx,
+                from,
+                &name,
+                &[routing],
+                true,
+                self.turn,
+            ));
         }
         if existing.is_none() {
             return Err(Refusal::AddressMissing(name).into());
@@ -313,7 +328,7 @@ impl Call<'_, '_> {
         }
         let (id, address) = (queue.id(), queue.address_id());
         let from = Some(self.from);
-        self.router.delete_queue(from, id, self.turn);
+        delete_queue(self.router.cx, from, id, self.turn);
         let address = self.router.cx.state.addresses.get(address);
         let unused = address.filter(|address| {
             let at_once = address.settings.auto_delete_addresses_delay.is_zero();
@@ -321,7 +336,7 @@ impl Call<'_, '_> {
         });
         if let Some(address) = unused.filter(|_| with.flag(2) == Some(true)) {
             let id = address.record.id;
-            self.router.delete_address(from, id, self.turn);
+            delete_address(self.router.cx, from, id, self.turn);
         }
         Ok(Json::Null)
     }

@@ -10,7 +10,7 @@ use super::wording::{counted, excerpt};
 use super::{Scene, Subject};
 use crate::bridge::{Bridge, Control};
 use crate::cluster::outbound::is_announced;
-use crate::context::site_watch::Subject as Watched;
+use crate::context::facts::Subject as Watched;
 use crate::management::broker_connection::Site;
 use crate::site::{LinkState, Stage};
 

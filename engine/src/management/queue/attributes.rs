@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use hind_model::json::Json;
 
+use crate::bindings::queue_json::is_auto_delete;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
-use crate::routing::auto_delete::is_auto_delete;
 use crate::routing::retroactive::is_retroactive;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].

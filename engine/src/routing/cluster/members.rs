@@ -9,11 +9,15 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::ha::cluster::MessageLoadBalancing;
 use hind_model::id::QueueId;
 
+use crate::bindings::NewQueue;
+use crate::bindings::create_queue;
+use crate::bindings::delete_address;
+use crate::bindings::delete_queue;
+use crate::bindings::ensure_address;
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberId};
 use crate::context::Context;
 use crate::routing::Router;
-use crate::routing::bindings::NewQueue;
 use crate::settings::ClusteredSettings;
 use crate::settings::store_and_forward::{INFIX, is_store_and_forward};
 use crate::turn::Turn;
@@ -59,10 +63,10 @@ impl Router<'_> {
         }
         let address = self.cx.state.addresses.id(&member.queue_name);
         if self.cx.state.message_count(member.queue) == 0 {
-            self.delete_queue(None, member.queue, turn);
+            delete_queue(self.cx, None, member.queue, turn);
             let address = address.and_then(|id| self.cx.state.addresses.get(id));
             if let Some(address) = address.filter(|it| it.queues.is_empty()) {
-                self.delete_address(None, address.record.id, turn);
+                delete_address(self.cx, None, address.record.id, turn);
             }
         }
     }
@@ -164,7 +168,7 @@ pub(super) fn ensure_queue(
         let routing = RoutingType::Multicast;
         let new = NewQueue {
             name: name.clone(),
-            address: router.ensure_address(None, name, &[routing], false, turn),
+            address: ensure_address(router.cx, None, name, &[routing], false, turn),
             routing,
             filter: Arc::default(),
             user: Arc::default(),
@@ -172,7 +176,7 @@ pub(super) fn ensure_queue(
             durable: true,
             auto_created: false,
         };
-        router.create_queue(None, new, turn)
+        create_queue(router.cx, None, new, turn)
     });
     router.cx.state.reserve_for_broker(id);
     id

@@ -49,7 +49,7 @@ impl Cluster {
         let bindings = namesakes.flat_map(|it| self.bindings.of(it));
         bindings.filter(move |binding| {
             !binding.consumers.is_empty()
-                && binding.announced.precedence >= self.precedence_of(queue)
+                && binding.announced.precedence >= self.precedence_of(queue.record())
                 && self.is_reachable(binding)
                 && self
                     .member_of(binding)

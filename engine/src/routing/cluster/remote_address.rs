@@ -7,6 +7,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::reply_to::ReplyKind;
 
+use crate::bindings::temporary::delete_temporary_address;
 use crate::cluster::Cluster;
 use crate::cluster::binding::RemoteBinding;
 use crate::cluster::notification::Announcement;
@@ -153,6 +154,6 @@ pub(super) fn binding_vanished(
         router.own.advisories.temporary.remove(name, turn.events);
     }
     if let Some(address) = router.cx.state.addresses.id(name) {
-        router.delete_temporary_address(None, address, turn);
+        delete_temporary_address(router.cx, None, address, turn);
     }
 }

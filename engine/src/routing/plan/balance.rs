@@ -222,7 +222,7 @@ impl<'a> Candidates<'a> {
             (Candidate::Remote(_), _) => 2,
         };
         let precedence = |candidate: &Candidate<'_>| match candidate {
-            Candidate::Local(queue) => cluster.precedence_of(queue),
+            Candidate::Local(queue) => cluster.precedence_of(queue.record()),
             Candidate::Remote(binding) => cluster.remote_precedence(binding),
         };
         let highest = self.queues.iter().map(precedence).max()?;

@@ -170,7 +170,7 @@ impl Cluster {
             _ => {
                 let picked = pick()?;
                 let name = match picked {
-                    Candidate::Local(queue) => cluster_name(cx, queue),
+                    Candidate::Local(queue) => cluster_name(cx, queue.name()),
                     Candidate::Remote(binding) => binding.announced.cluster_name.clone(),
                 };
                 let status = match assigned {

@@ -11,8 +11,8 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
 
 use super::view::{Creation, Creator, View};
+use crate::bindings::check_new_binding;
 use crate::routing::Target;
-use crate::routing::bindings::check_new_binding;
 use crate::routing::cluster::remote_address::{reaches_remote_anycast, remote_temporary};
 use crate::routing::undelivered::{Cause, origin_filter};
 

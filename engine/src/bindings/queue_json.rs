@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use hind_model::json::Json;
 
-use super::auto_delete::is_auto_delete;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -87,4 +86,15 @@ pub(crate) fn to_json(state: &State, queue: &Queue, creates_address: bool, is_fq
             .into_iter()
             .filter(|(_, value)| *value != Json::Null),
     )
+}
+
+/// The queue's own option, or else the setting of its address.
+pub(crate) fn is_auto_delete(state: &State, queue: &Queue) -> bool {
+    queue.options().auto_delete.unwrap_or_else(|| {
+        let address = state.addresses.get(queue.address_id());
+        address.is_some_and(|address| match queue.record().auto_created {
+            true => address.settings.auto_delete_queues,
+            false => address.settings.auto_delete_created_queues,
+        })
+    })
 }

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Passes facts on to the subsystems that follow them.
+
+use super::Engine;
+use crate::turn::Turn;
+
+impl Engine {
+    /// Passes on all facts so far. It follows every command and task, and precedes the removal of a session, whose user the
+    /// notifications name.
+    #[inline]
+    pub(super) fn publish_facts(&mut self, turn: &mut Turn<'_>) {
+        if !self.cx.facts.is_empty() {
+            self.publish_each(turn);
+        }
+    }
+
+    #[inline(never)]
+    fn publish_each(&mut self, turn: &mut Turn<'_>) {
+        loop {
+            router!(self).follow_retroactive(turn);
+            let Some(fact) = self.cx.facts.take() else {
+                return;
+            };
+            self.sites.note(&fact);
+            router!(self).publish(fact, turn);
+        }
+    }
+}

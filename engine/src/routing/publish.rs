@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Passes facts on to retroactive addresses, notifications, advisories and the cluster.
+
+use std::sync::Arc;
+
+use super::Router;
+use super::plugin_events::report_address;
+use super::retroactive::{deploy_retroactive, start_copy, undeploy_retroactive};
+use crate::cluster::notification::{
+    BINDING_ADDED, BINDING_UPDATED, CONSUMER_CLOSED, CONSUMER_CREATED,
+};
+use crate::context::facts::{Fact, Subscriber};
+use crate::queue::consumer::ConsumerKey;
+use crate::turn::Turn;
+
+impl Router<'_> {
+    /// Sets up and removes what retroactive addresses need for the new facts. A message that has created its address or queue
+    /// needs that before it is planned.
+    pub(crate) fn follow_retroactive(&mut self, turn: &mut Turn<'_>) {
+        while let Some(fact) = self.cx.facts.preview() {
+            match fact {
+                Fact::AddressPut {
+                    record,
+                    before: None,
+                    ..
+                } => {
+                    let id = record.id;
+                    deploy_retroactive(self, id, turn);
+                }
+                Fact::AddressDeleted { record, .. } => {
+                    let name = Arc::clone(&record.name);
+                    undeploy_retroactive(self, &name, turn);
+                }
+                Fact::QueueCreated {
+                    queue,
+                    is_moved: false,
+                    ..
+                } => {
+                    let id = queue.record.id;
+                    start_copy(self, id, turn);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Tells the notification address, the advisory topics and the cluster's members of a fact.
+    pub(crate) fn publish(&mut self, fact: Fact, turn: &mut Turn<'_>) {
+        match fact {
+            Fact::AddressPut {
+                record,
+                before,
+                from,
+            } => {
+                if !before.as_ref().is_some_and(|it| it.multicast) {
+                    self.own
+                        .advisories
+                        .advise_of_address(self.cx, self.pages, from, &record, false, turn);
+                }
+                if before.is_none() {
+                    report_address(self, &record, true, turn);
+                }
+            }
+            Fact::AddressDeleted { record, from } => {
+                report_address(self, &record, false, turn);
+                self.own
+                    .advisories
+                    .advise_of_address(self.cx, self.pages, from, &record, true, turn);
+            }
+            Fact::QueueCreated { queue, from, .. } => {
+                self.notify_of_binding(&queue, true, turn);
+                self.cluster
+                    .announce_binding(self.cx, self.pages, &queue, BINDING_ADDED, turn);
+                self.cluster.note_local_change(queue.record.id, false);
+                self.own
+                    .advisories
+                    .advise_of_queue(self.cx, self.pages, from, &queue, false, turn);
+            }
+            Fact::QueueChanged(id) => {
+                self.cluster.note_local_change(id, false);
+                self.cluster
+                    .announce_queue(self.cx, self.pages, id, BINDING_UPDATED, turn);
+            }
+            Fact::QueueDeleted { queue, from } => {
+                self.notify_of_binding(&queue, false, turn);
+                self.own
+                    .advisories
+                    .advise_of_queue(self.cx, self.pages, from, &queue, true, turn);
+                self.cluster
+                    .announce_removal(self.cx, self.pages, &queue, turn);
+                self.cluster
+                    .note_deleted_local_queue(self.cx, &queue.record.name);
+                self.cluster.forget_member_of(queue.record.id);
+            }
+            Fact::ConsumerOpened(key, queue, subscriber) => {
+                if let Some(subscriber) = subscriber {
+                    self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
+                }
+                self.own.advisories.replay(self.cx, self.pages, queue, turn);
+            }
+            Fact::ConsumerClosed(key, subscriber) => {
+                self.own
+                    .advisories
+                    .advise_of_closed_consumer(self.cx, self.pages, key, turn);
+                if let Some(subscriber) = subscriber {
+                    self.publish_consumer(key, &subscriber, CONSUMER_CLOSED, turn);
+                }
+            }
+            Fact::Denied {
+                user,
+                permission,
+                address,
+            } => self.notify_of_denied(&user, permission, &address, turn),
+        }
+    }
+
+    fn publish_consumer(
+        &mut self,
+        key: ConsumerKey,
+        subscriber: &Subscriber,
+        kind: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = subscriber.queue.record.id;
+        self.cluster
+            .note_local_change(queue, kind == CONSUMER_CLOSED);
+        self.cluster
+            .announce_consumer(self.cx, self.pages, subscriber, kind, turn);
+        self.notify_of_consumer(key, subscriber, kind, turn);
+    }
+}
