@@ -7,6 +7,7 @@
 pub(crate) mod binding;
 pub(crate) mod client_ids;
 pub(crate) mod destination;
+mod draining;
 mod dropping;
 pub(crate) mod feed;
 pub(crate) mod grouping;
@@ -47,6 +48,7 @@ pub(crate) struct Cluster {
     pub bindings: RemoteBindings,
     pub feeds: Feeds,
     pub redistribution: Redistribution,
+    pub draining: draining::Draining,
     pub grouping: Grouping,
     pub mqtt: SharedMqtt,
     /// Messages for members that are no store-and-forward traffic, each with the member's node id. The bridges send them.
@@ -79,6 +81,7 @@ impl Cluster {
             bindings: RemoteBindings::new(syntax),
             feeds: Feeds::default(),
             redistribution: Redistribution::default(),
+            draining: draining::Draining::default(),
             grouping: Grouping::default(),
             mqtt: SharedMqtt::default(),
             outbox: Vec::new(),

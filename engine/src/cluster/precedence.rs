@@ -60,7 +60,11 @@ impl Cluster {
     }
 
     pub(crate) fn precedence_of(&self, queue: &QueueRecord) -> i64 {
-        self.mqtt.precedences.get(&queue.name).copied().unwrap_or(0)
+        let of_move = || self.mqtt.precedences.get(&queue.name).copied();
+        self.draining
+            .precedence(queue.id)
+            .or_else(of_move)
+            .unwrap_or(0)
     }
 
     /// A node that went down while a session arrived must not draw the messages from the queue that the client uses by now.

@@ -357,10 +357,14 @@ pub(crate) fn leave_queue(
         queue.note_unused(turn.now.wall);
     }
     let shared = router.cx.state.client_sessions.sharing(&name);
-    if last && temporary && shared == 0 || has_ended {
+    let is_over = last && temporary && shared == 0;
+    if has_ended || is_over && !router.cluster.begin_drain(router.cx, queue_id, turn.now) {
         delete_queue(router.cx, from, queue_id, turn);
         return;
     }
+    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
     let unsettled = queue.taken_of(unsettled, outcome);
     settle_messages(router, from, queue_id, &unsettled, outcome, false, turn);
     forget_left_behind(router.cx, queue_id);

@@ -4,6 +4,7 @@
 use hind_model::time::{Instant, Now};
 
 use super::Engine;
+use crate::bindings::delete_queue;
 use crate::large_message::delete_unreferenced;
 use crate::mqtt_session::attach::expire_client_sessions;
 use crate::routing::cluster::inbound::continue_review;
@@ -135,6 +136,19 @@ const JOBS: &[Job] = &[
             engine
                 .cluster
                 .review_queues(&mut engine.cx, &engine.deployment, turn)
+        },
+    },
+    // Shared subscriptions without a local member.
+    Job {
+        trigger: Trigger::Timer,
+        deadline: |engine, _| engine.cluster.draining.deadline(),
+        run: |engine, turn| {
+            while let Some(id) = engine
+                .cluster
+                .next_drained(&mut engine.cx, turn.now.monotonic)
+            {
+                delete_queue(&mut engine.cx, None, id, turn);
+            }
         },
     },
     // Consumers that may have lost their permission. It precedes dispatch.

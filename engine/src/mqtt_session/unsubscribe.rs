@@ -35,7 +35,7 @@ pub(super) fn unsubscribe(
     Ok(())
 }
 
-/// Deletes the queue of a subscription, unless others share it, and then forgets the subscription.
+/// Deletes the queue of a subscription, unless others share it on some node, and then forgets the subscription.
 pub(super) fn drop_subscription(
     router: &mut Router<'_>,
     from: Option<ConnectionId>,
@@ -46,12 +46,12 @@ pub(super) fn drop_subscription(
     let queue = queue.map(|queue| queue.id());
     let others = record.shared && router.cx.state.client_sessions.sharing(&record.queue) > 1;
     if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
-        match router.cx.state.queues.get_mut(id) {
+        let queue = router.cx.state.queues.get_mut(id);
+        if let Some(queue) = queue.filter(|it| record.shared && !it.consumers().is_empty()) {
             // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
-            Some(queue) if record.shared && !queue.consumers().is_empty() => {
-                queue.end_with_last_consumer();
-            }
-            _ => delete_queue(router.cx, from, id, turn),
+            queue.end_with_last_consumer();
+        } else if !(record.shared && router.cluster.begin_drain(router.cx, id, turn.now)) {
+            delete_queue(router.cx, from, id, turn);
         }
     }
     let mut unit = Unit::from_iter(offset_removal(&router.cx.state, record));

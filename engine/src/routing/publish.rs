@@ -93,6 +93,7 @@ impl Router<'_> {
                 self.cluster.forget_member_of(queue.record.id);
             }
             Fact::ConsumerOpened(key, queue, subscriber) => {
+                self.cluster.cancel_drain(self.cx, queue);
                 if let Some(subscriber) = subscriber {
                     self.publish_consumer(key, &subscriber, CONSUMER_CREATED, turn);
                 }

@@ -39,7 +39,7 @@ const STALL_MAX: Duration = Duration::from_secs(5);
 
 impl Cluster {
     /// The remote queues to which the messages of a local queue may be redistributed: those of the same routing name that are
-    /// reachable and have consumers.
+    /// reachable and have consumers. Those of a draining queue need none.
     fn redistribution_targets<'a>(
         &'a self,
         state: &'a State,
@@ -48,7 +48,7 @@ impl Cluster {
         let namesakes = self.namesakes_of(queue).into_iter();
         let bindings = namesakes.flat_map(|it| self.bindings.of(it));
         bindings.filter(move |binding| {
-            !binding.consumers.is_empty()
+            (!binding.consumers.is_empty() || self.draining.precedence(queue.id()).is_some())
                 && binding.announced.precedence >= self.precedence_of(queue.record())
                 && self.is_reachable(binding)
                 && self
@@ -145,7 +145,10 @@ impl Cluster {
         let state = &cx.state;
         let queue = state.queues.get(id).filter(|it| it.may_have_unwanted());
         let address = queue.and_then(|it| state.addresses.get(it.address_id()));
-        let delay = address.and_then(|it| it.settings.redistribution_delay);
+        let delay = match self.draining.precedence(id) {
+            Some(_) => address.map(|_| Duration::ZERO),
+            None => address.and_then(|it| it.settings.redistribution_delay),
+        };
         let demands = match delay {
             Some(_) => self.demands_for(&cx.state, id),
             None => Vec::new(),
@@ -180,12 +183,18 @@ impl Cluster {
         };
         // Other nodes may not know this queue's selectors either, and would send back what none of them takes.
         let trusts_unknown = queue.consumers().is_empty();
-        let demands = Vec::from_iter(self.redistribution_targets(state, queue).map(|binding| {
+        let mut targets = Vec::from_iter(self.redistribution_targets(state, queue));
+        if targets.iter().any(|it| !it.consumers.is_empty()) {
+            targets.retain(|it| !it.consumers.is_empty());
+        }
+        let is_draining = self.draining.precedence(id).is_some();
+        let demands = Vec::from_iter(targets.into_iter().map(|binding| {
             let demand = Demand {
                 binding: binding.id,
                 queue: binding.announced.queue_name().into(),
                 filter: binding.filter.clone(),
-                selectors: binding.consumers.parsed_selectors(trusts_unknown),
+                selectors: (binding.consumers.parsed_selectors(trusts_unknown))
+                    .filter(|_| !is_draining),
             };
             (binding.member, demand)
         }));

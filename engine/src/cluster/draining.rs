@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Keeps the queue of a shared subscription after its last local member, until the members on other nodes have its messages.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use hind_model::id::QueueId;
+use hind_model::ordered::OrderedMap;
+use hind_model::time::{Instant, Now};
+
+use super::Cluster;
+use super::precedence::retired;
+use crate::context::Context;
+use crate::context::facts::Fact;
+use crate::state::State;
+
+/// How often a draining queue is checked. It lasts at least this long, for the messages that other nodes have forwarded to it.
+const CHECK_PERIOD: Duration = Duration::from_secs(2);
+
+/// The draining queues. Their precedence is below that of their namesakes, so they get no new messages, and two of them never
+/// pass a message back and forth.
+#[derive(Debug, Default)]
+pub(crate) struct Draining {
+    queues: OrderedMap<QueueId, Drain>,
+    /// In order of time. An entry whose time is not its queue's is outdated.
+    checks: VecDeque<(Instant, QueueId)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Drain {
+    precedence: i64,
+    check: Instant,
+}
+
+impl Draining {
+    /// The precedence of a queue, if it is draining.
+    #[inline]
+    pub fn precedence(&self, queue: QueueId) -> Option<i64> {
+        Some(self.queues.get(&queue)?.precedence)
+    }
+
+    /// When [`Cluster::next_drained`] is due.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.checks.front().map(|(at, _)| *at)
+    }
+
+    fn schedule(&mut self, queue: QueueId, precedence: i64, now: Instant) {
+        let check = now.after(CHECK_PERIOD);
+        self.queues.insert(queue, Drain { precedence, check });
+        self.checks.push_back((check, queue));
+    }
+}
+
+impl Cluster {
+    /// Begins to drain a queue whose subscription has no local member left. Returns false if no other node can take its messages.
+    pub(crate) fn begin_drain(&mut self, cx: &mut Context, id: QueueId, now: Now) -> bool {
+        let precedence = retired(now.wall);
+        let is_continued = self.is_continued_elsewhere(&cx.state, id, precedence);
+        if is_continued {
+            self.draining.schedule(id, precedence, now.monotonic);
+            cx.note(Fact::QueueChanged(id));
+        }
+        is_continued
+    }
+
+    /// Makes a draining queue an ordinary one again, because its subscription has a new local member.
+    pub(crate) fn cancel_drain(&mut self, cx: &mut Context, id: QueueId) {
+        if self.draining.queues.remove(&id).is_none() {
+            return;
+        }
+        let name = cx.state.queues.get(id).map(|it| it.name());
+        if name.is_some_and(|it| cx.state.client_sessions.sharing(it) == 0)
+            && let Some(queue) = cx.state.queues.get_mut(id)
+        {
+            queue.end_with_last_consumer();
+        }
+        cx.note(Fact::QueueChanged(id));
+    }
+
+    /// Runs the checks that are due, and returns the next queue that is to be deleted: it is empty, or its subscription has ended
+    /// everywhere.
+    pub(crate) fn next_drained(&mut self, cx: &mut Context, now: Instant) -> Option<QueueId> {
+        while !cx.is_exhausted() {
+            let (at, id) = self.draining.checks.pop_front_if(|it| it.0 <= now)?;
+            cx.spend(2);
+            let Some(&drain) = self.draining.queues.get(&id).filter(|it| it.check == at) else {
+                continue;
+            };
+            let state = &cx.state;
+            if (state.queues.get(id)).is_some_and(|it| state.client_sessions.sharing(it.name()) > 0)
+            {
+                self.cancel_drain(cx, id);
+            } else if state.message_count(id) > 0
+                && self.is_continued_elsewhere(state, id, drain.precedence)
+            {
+                self.draining.schedule(id, drain.precedence, now);
+                self.note_local_change(id, false);
+            } else {
+                self.draining.queues.remove(&id);
+                return Some(id);
+            }
+        }
+        None
+    }
+
+    /// Whether the queue is a shared subscription that a node has with a higher precedence.
+    fn is_continued_elsewhere(&self, state: &State, id: QueueId, precedence: i64) -> bool {
+        let queue = state
+            .queues
+            .get(id)
+            .filter(|it| it.is_shared_subscription());
+        let namesakes = queue.and_then(|it| self.bindings.namesakes(it.address_name(), it.name()));
+        let mut bindings = namesakes.into_iter().flat_map(|it| self.bindings.of(it));
+        bindings.any(|binding| {
+            let member = self.member_of(binding);
+            binding.announced.precedence > precedence
+                && member.is_some_and(|it| it.takes_redistributed() && !it.is_forgotten)
+        })
+    }
+}
